@@ -52,8 +52,8 @@ struct cell {
 	__u64 drops[CAUSES];
 };
 
-// The control words of the machine.
-enum { LEASE_END, BYPASS };
+// The control words of the machine. LEASE_END is the end of its last lease, whether from a quorum or from a server.
+enum { LEASE_END, BYPASS, QUORUM_LEASE_END };
 // The control word of a peer with the longest frame that fits one tunnel packet. The times of its beacons come before it.
 enum { ROOM = 4 };
 // The control word of a peer or vNIC whose low half is its traffic class: see src/qos/classes.rs.

@@ -9,7 +9,7 @@
 
 // The control words of a vNIC: see src/director/following.rs. FOLLOWING is what its server said last. It has the rails,
 // CHOSEN and the epoch; 0: the server has not said that it uses the tunnel. LEFT_IN is the epoch of its farewell.
-enum { FOLLOWING, LAST_CHOICE, LEFT_IN };
+enum { FOLLOWING, LAST_CHOICE, LEFT_IN, SERVER_LEASE_END };
 #define FAREWELL (FIRST_BEACON + 3)
 #define CHOSEN 4
 #define EPOCH_SHIFT 8
@@ -128,10 +128,20 @@ static __always_inline bool locate(__u32 port, __u32 vlan, const __u8 *mac, stru
 	return true;
 }
 
+// Whether a lease covers the vNIC, given that LEASE_END has not passed. With a quorum, this reads no clock.
+static __always_inline bool has_lease(struct found *it)
+{
+	__u64 quorum_end = machine_word(QUORUM_LEASE_END);
+	if (quorum_end >= machine_word(LEASE_END))
+		return true;
+	__u64 now = bpf_ktime_get_boot_ns();
+	return now < quorum_end || now < it->cell->control[SERVER_LEASE_END];
+}
+
 // Whether the vNIC is reached through this director now.
 static __always_inline bool is_here(struct found *it)
 {
-	return it->following ? it->following & CHOSEN : !(it->vnic->flags & STANDBY);
+	return (it->following ? it->following & CHOSEN : !(it->vnic->flags & STANDBY)) && has_lease(it);
 }
 
 // Whether the frame reaches the vNIC through the tunnel. `has_tag`: on the LAN.
@@ -364,7 +374,7 @@ SEC("classifier") int from_tunnel(struct __sk_buff *skb)
 		return drop(0, LEASE_EXPIRED);
 	if (!find(labelled(arrival.path / 2, arrival.label) ?: labelled(0, arrival.label), &it))
 		return drop(0, UNKNOWN_ADAPTER);
-	enum cause cause = admit(&it, &arrival);
+	enum cause cause = has_lease(&it) ? admit(&it, &arrival) : LEASE_EXPIRED;
 	if (cause == CAUSES)
 		cause = bpf_skb_load_bytes(skb, 0, &ethernet, ETH_HLEN) ? RAIL_REFUSED : check(skb, &ethernet, &it);
 	if (cause != CAUSES)
@@ -424,7 +434,7 @@ SEC("classifier") int from_port(struct __sk_buff *skb)
 		bool known = locate(port, vlan, ethernet.h_dest, &it) || find(station(port, vlan, ethernet.h_dest), &it);
 		if (!known || !(it.following || is_here(&it)))
 			return pass(UNKNOWN_UNICAST);
-		return deliver(skb, &it);
+		return has_lease(&it) ? deliver(skb, &it) : pass(LEASE_EXPIRED);
 	}
 	if (is_bridge_local(ethernet.h_dest))
 		return pass(BRIDGE_LOCAL);

@@ -3,6 +3,9 @@
 //! A director carries only under a live lease; its threads check one deadline per batch. If a thread was stopped for
 //! long enough that others could replace the director, it drops what its sockets have queued. Nothing is carried until
 //! a lease is granted that was *requested* after the stop.
+//!
+//! A quorum lease covers all adapters. A server lease covers only some, so while no quorum lease lasts as long, each
+//! adapter's own deadline is checked too.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -19,7 +22,9 @@ pub struct Grant {
 /// Whoever renews it and the threads that check it share it.
 #[derive(Debug, Default)]
 pub struct Lease {
+    /// The end of the last lease of either kind.
     until: AtomicU64,
+    quorum_until: AtomicU64,
     asked_at: AtomicU64,
     stalled_at: AtomicU64,
 }
@@ -34,6 +39,12 @@ pub enum Pause {
 impl Lease {
     /// A grant never shortens the lease: grants may arrive out of order.
     pub fn extend(&self, grant: Grant) {
+        self.quorum_until.fetch_max(grant.until, Ordering::Relaxed);
+        self.extend_for_some(grant);
+    }
+
+    /// Records a server lease. The caller keeps the deadlines of its adapters.
+    pub fn extend_for_some(&self, grant: Grant) {
         self.until.fetch_max(grant.until, Ordering::Relaxed);
         self.asked_at.fetch_max(grant.asked_at, Ordering::Release);
     }
@@ -41,6 +52,7 @@ impl Lease {
     /// Gives the lease up at once.
     pub fn end(&self) {
         self.until.store(0, Ordering::Relaxed);
+        self.quorum_until.store(0, Ordering::Relaxed);
     }
 
     pub fn stall(&self, now: Nanos) {
@@ -50,6 +62,11 @@ impl Lease {
     /// When it ends unless it is extended.
     pub fn until(&self) -> Nanos {
         self.until.load(Ordering::Relaxed)
+    }
+
+    /// When the lease for all adapters ends.
+    pub fn quorum_until(&self) -> Nanos {
+        self.quorum_until.load(Ordering::Relaxed)
     }
 
     pub fn check(&self, now: Nanos) -> Result<(), Pause> {

@@ -21,6 +21,7 @@
 //! | [`detector`] | which director has failed, which server has lost its paths | none: it affects only speed |
 //! | [`placement`] | the homes and successors of adapters | "Plan, commit, execute", "Switch without waiting" |
 //! | [`lease`] | how long a director may serve, and when it has certainly stopped | "Serve under a lease" |
+//! | [`grace`] | when a director may serve without a quorum, and which director gets a vHBA then | "Serve under a lease", "Storage fence" |
 //! | [`release`] | when a profile that leaves a server may start on another | "Release before activation" |
 //! | [`permit`] | how long a protected service may run, and when it has certainly stopped | "One writer, one service" |
 //! | [`spares`] | when a server is lost, and which spare takes its profiles | "Release before activation" |
@@ -37,6 +38,7 @@ pub mod agent;
 pub mod ahead;
 pub mod detector;
 pub mod election;
+pub mod grace;
 mod health;
 pub mod lease;
 pub mod permit;

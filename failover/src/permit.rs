@@ -8,7 +8,7 @@
 //!
 //! * The agent counts from its request, and the directors count from the grant. A delay only shortens the permit.
 //! * The last tenth is the margin for clock drift, as for a [lease](crate::lease).
-//! * A director grants permits only under its lease, and none after it has applied the profile's release.
+//! * A director grants permits only under a lease for the profile, and none after it has applied the profile's release.
 
 use std::time::Duration;
 

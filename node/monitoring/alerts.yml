@@ -13,10 +13,10 @@ groups:
         annotations:
           summary: The cluster has no quorum, or no director is reachable
           description: >-
-            If Prometheus can scrape the directors, they have lost quorum: none holds a lease, and all vNICs and disks
-            have stopped. Otherwise all directors are down, or Prometheus is disconnected. Run `twinrail cluster show`
-            to find the missing directors, then start them or repair the rails. If their data is lost, see "Most
-            directors have lost their stores" in docs/how-to/recovery.md.
+            If Prometheus can scrape the directors, they have lost quorum: none holds a quorum lease, and only
+            profiles with a quorum grace still have vNICs and disks. Otherwise all directors are down, or Prometheus is
+            disconnected. Run `twinrail cluster show` to find the missing directors, then start them or repair the
+            rails. If their data is lost, see "Most directors have lost their stores" in docs/how-to/recovery.md.
 
       - alert: TwinrailDirectorDown
         expr: up{job="twinrail"} == 0

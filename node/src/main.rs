@@ -181,17 +181,19 @@ fn main() -> ExitCode {
         Command::Server(ServerArguments { command: Some(ServerVerb::Client(command)), .. }) => {
             run_client(options, cli::Request::Server(command))
         }
-        Command::Client(cli::Client::Cluster(cli::ClusterCommand::Recover { config, yes })) => {
-            exit_code(on_this_machine(&options, &config, |config| director::recover(config, consent(&options, yes))))
+        Command::Client(cli::Client::Cluster(cli::ClusterCommand::Recover { config, yes, confirm_off })) => {
+            exit_code(on_this_machine(&options, &config, |config| {
+                director::recover(config, consent(&options, yes), confirm_off)
+            }))
         }
         Command::Client(cli::Client::Cluster(cli::ClusterCommand::Backup { file, config, ca })) => {
             exit_code(on_this_machine(&options, &config, |config| {
                 director::back_up(config, &file, ca, options.dry_run())
             }))
         }
-        Command::Client(cli::Client::Cluster(cli::ClusterCommand::Restore { file, config, ca, yes })) => {
+        Command::Client(cli::Client::Cluster(cli::ClusterCommand::Restore { file, config, ca, yes, confirm_off })) => {
             exit_code(on_this_machine(&options, &config, |config| {
-                director::restore(config, &file, ca, consent(&options, yes))
+                director::restore(config, &file, ca, consent(&options, yes), confirm_off)
             }))
         }
         Command::Client(command) => run_client(options, cli::Request::Client(command)),

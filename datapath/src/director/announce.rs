@@ -35,6 +35,8 @@ pub(super) struct Arrivals(Arc<SegQueue<AdapterId>>);
 pub(super) struct Announcer {
     /// With the table's epoch for which each is announced.
     pending: BTreeMap<AdapterId, (Epoch, Pace)>,
+    /// The adapters whose announcements wait, because only other adapters have a lease.
+    unleased: BTreeMap<AdapterId, Epoch>,
     /// The epoch with which each adapter of the table was taken up last.
     taken_up: FastMap<u32, Epoch>,
     pub arrivals: Arrivals,
@@ -73,11 +75,18 @@ impl Announcer {
         while let Some(id) = self.arrivals.0.pop() {
             self.pending.extend(table.index_of(id).map(|it| (id, (table.adapter(it).epoch, Pace::default()))));
         }
+        let is_due = |id| table.index_of(id).is_none_or(|index| table.has_lease(table.adapter(index), now));
+        let resumed = self.unleased.extract_if(.., |id, _| is_due(*id));
+        self.pending.extend(resumed.map(|(id, epoch)| (id, (epoch, Pace::default()))));
         let mut room = REPETITIONS_A_TURN;
         self.pending.retain(|&id, (epoch, pace)| {
             let Some(index) = table.index_of(id) else { return false };
             let adapter = table.adapter(index);
             if adapter.epoch != *epoch || !adapter.carry || !adapter.is_here() {
+                return false;
+            }
+            if !table.has_lease(adapter, now) {
+                self.unleased.insert(id, *epoch);
                 return false;
             }
             if (pace.sent() == 0 || room > 0) && pace.is_due(adapter.hold.heard_for(adapter.epoch_in_use()), now) {

@@ -36,6 +36,9 @@ impl Delivery<'_> {
     /// Sends the frame to the adapter's server, or lets it wait for it. Counts it either way.
     pub fn deliver(&mut self, index: u32, frame: Switched<'_>) {
         let adapter = self.table.adapter(index);
+        if !self.table.has_lease(adapter, self.now) {
+            return self.tally.dropped(Some(&adapter.tally), Cause::LeaseExpired);
+        }
         let tag = adapter.membership.egress(frame.view, frame.vlan);
         if self.table.awaits_agent(adapter) {
             adapter.hold.close();

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 
+use twinrail_datapath_sys::monotonic_ns;
 use twinrail_proto::domain::{AdapterId, AllowedMacs, Epoch, MacAddress, Name, VlanId, VlanMode};
 use twinrail_proto::rail::{MacBytes, VlanTag};
 
@@ -15,8 +16,10 @@ use crate::fast_map::FastMap;
 use crate::frame::FrameView;
 use crate::kernel::Cell;
 use crate::learned::Learned;
+use crate::lease::Lease;
 use crate::peer::{PeerEntry, PeerTable};
 use crate::qos::{Classes, Receiver};
+use crate::rail::Nanos;
 
 #[derive(Default)]
 pub(crate) struct Forwarding {
@@ -24,6 +27,7 @@ pub(crate) struct Forwarding {
     pub classes: Arc<Classes>,
     /// The one part that changes: see `stations`.
     pub learned: Arc<Learned>,
+    pub lease: Arc<Lease>,
     adapters: Vec<Adapter>,
     by_id: FastMap<u32, u32>,
     ports: Vec<Port>,
@@ -73,12 +77,13 @@ pub(crate) enum Membership {
 }
 
 impl Forwarding {
-    pub fn new(peers: PeerTable, ports: Vec<Port>, learned: Arc<Learned>) -> Self {
+    pub fn new(peers: PeerTable, ports: Vec<Port>, learned: Arc<Learned>, lease: Arc<Lease>) -> Self {
         let by_token = ports.iter().zip(0..).map(|(port, index)| (port.token, index)).collect();
         Self {
             peers,
             classes: Arc::default(),
             learned,
+            lease,
             adapters: Vec::new(),
             by_id: FastMap::default(),
             ports,
@@ -111,6 +116,21 @@ impl Forwarding {
 
     pub fn adapter(&self, index: u32) -> &Adapter {
         &self.adapters[index as usize]
+    }
+
+    pub fn has_lease(&self, adapter: &Adapter, now: Nanos) -> bool {
+        has_lease(&self.lease, adapter.cell.as_ref(), now)
+    }
+
+    /// Whether the adapter is reached through this director now, and a lease covers it.
+    pub fn serves(&self, adapter: &Adapter, now: Nanos) -> bool {
+        adapter.is_here() && self.has_lease(adapter, now)
+    }
+
+    /// Call it before the machine's lease is extended. Adapters that are not in the table are ignored.
+    pub fn extend_server_leases(&self, adapters: &[AdapterId], until: Nanos) {
+        let cells = adapters.iter().filter_map(|id| self.adapter(self.index_of(*id)?).cell.as_ref());
+        cells.for_each(|cell| cell.extend_server_lease(until));
     }
 
     /// The engine of its server carries it, and that agent has ended.
@@ -198,10 +218,18 @@ impl Adapter {
         is_here(self.cell.as_ref(), self.standby)
     }
 
-    pub fn receiver(&self, server: &Arc<PeerEntry>) -> Receiver {
+    pub fn receiver(&self, server: &Arc<PeerEntry>, lease: &Arc<Lease>) -> Receiver {
         let (cell, standby, server) = (self.cell.clone(), self.standby, Arc::clone(server));
-        Box::new(move || is_here(cell.as_ref(), standby).then(|| Arc::clone(&server)))
+        let lease = Arc::clone(lease);
+        Box::new(move || {
+            let is_served = is_here(cell.as_ref(), standby) && has_lease(&lease, cell.as_ref(), monotonic_ns());
+            is_served.then(|| Arc::clone(&server))
+        })
     }
+}
+
+fn has_lease(lease: &Lease, cell: Option<&Cell>, now: Nanos) -> bool {
+    now < lease.quorum_until() || cell.is_some_and(|cell| now < cell.server_lease_end())
 }
 
 fn is_here(cell: Option<&Cell>, standby: bool) -> bool {

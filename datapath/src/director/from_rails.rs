@@ -129,6 +129,12 @@ impl FromRails {
             Err(_) if header.ready => return,
             Err((adapter, cause)) => return self.tally.dropped(adapter.map(|it| &*it.tally), cause),
         };
+        if header.choice.is_none() && !table.has_lease(adapter, now) {
+            if !header.ready {
+                self.tally.dropped(Some(&adapter.tally), Cause::LeaseExpired);
+            }
+            return;
+        }
         if header.ready {
             self.follow(table, (peer, adapter), header, now);
             return self.announce_again(table, index, now);
@@ -143,8 +149,9 @@ impl FromRails {
 
     /// The server says that it is ready, and perhaps that it has chosen another director.
     fn follow(&mut self, table: &Forwarding, (peer, adapter): (u32, &Adapter), header: &RecordHeader, now: Nanos) {
+        let is_closed = self.gate.closed().is_some() || !table.has_lease(adapter, now);
         // Later frames would overtake those that wait. The agent repeats its report.
-        let must_hold = || table.awaits_agent(adapter) || self.gate.closed().is_some() && !adapter.hold.is_empty();
+        let must_hold = || table.awaits_agent(adapter) || is_closed && !adapter.hold.is_empty();
         if adapter.private_cell().is_some() && must_hold() {
             return;
         }
@@ -152,7 +159,7 @@ impl FromRails {
         match header.choice {
             Some(choice) if !choice.chosen => adapter.hold.close(),
             _ if adapter.hold.is_open(header.epoch) => adapter.hold.hear(now),
-            _ if self.gate.closed().is_some() => {}
+            _ if is_closed => {}
             _ => self.open(table, adapter, header.epoch, now),
         }
         if let Some(cell) = &adapter.cell {
@@ -170,7 +177,9 @@ impl FromRails {
     /// a director whose cables have just come back may no longer be the home.
     fn announce_again(&mut self, table: &Forwarding, index: u32, now: Nanos) {
         let adapter = table.adapter(index);
-        let Some(port) = adapter.port.filter(|_| adapter.is_here() && self.gate.closed().is_none()) else { return };
+        let Some(port) = adapter.port.filter(|_| table.serves(adapter, now) && self.gate.closed().is_none()) else {
+            return;
+        };
         let round = table.port(port).monitor().map_or(0, |it| it.round());
         if adapter.announced_in.swap(round, Relaxed) == round || round == 0 {
             return;
@@ -206,7 +215,7 @@ impl FromRails {
         table.learn(table.port(port), vlan, view.ethernet.source, adapter);
         let class = table.classes.of_adapter(adapter.id);
         let view = view.with_priority(vlan, class.policy.priority);
-        let route = switch::route_from_adapter(table, index, table.port(port), &view, vlan);
+        let route = switch::route_from_adapter(table, index, table.port(port), &view, vlan, now);
         if route != Route::Uplink {
             let flow = flow_hash(&self.side.arena.piece(body)[10..]);
             let frame = Switched { view: &view, vlan, flow };
@@ -215,7 +224,7 @@ impl FromRails {
                 Route::Adapter(target) => delivery.deliver(target, frame),
                 Route::Flood => {
                     let members = table.port(port).members(vlan).iter();
-                    for &member in members.filter(|&&it| it != index && table.adapter(it).is_here()) {
+                    for &member in members.filter(|&&it| it != index && table.serves(table.adapter(it), now)) {
                         delivery.deliver(member, frame);
                     }
                 }

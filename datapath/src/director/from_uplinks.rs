@@ -156,10 +156,10 @@ impl FromUplinks {
         }
         match announced {
             None => table.learn_from_lan(table.port(port), vlan, &view.ethernet),
-            Some(by) if by != self.signature => self.hear_announcement(table, port, vlan, view.ethernet.source),
+            Some(by) if by != self.signature => self.hear_announcement(table, port, vlan, view.ethernet.source, now),
             Some(_) => {}
         }
-        let route = switch::route_from_uplink(table, table.port(port), &view, vlan)?;
+        let route = switch::route_from_uplink(table, table.port(port), &view, vlan, now)?;
         let flow = flow_hash(&self.arena.piece(body)[10..]);
         let frame = Switched { view: &view, vlan, flow };
         let mut delivery =
@@ -179,11 +179,12 @@ impl FromUplinks {
     }
 
     /// Another director has announced this address.
-    fn hear_announcement(&mut self, table: &Forwarding, port: u32, vlan: u16, mac: MacBytes) {
+    fn hear_announcement(&mut self, table: &Forwarding, port: u32, vlan: u16, mac: MacBytes, now: Nanos) {
         if let Some(cell) = table.port(port).station(vlan, &mac).and_then(|it| table.adapter(it).cell.as_ref()) {
             Following::unchoose(cell);
         }
-        if let Some(adapter) = table.borrower(table.port(port), vlan, mac) {
+        let borrower = table.borrower(table.port(port), vlan, mac);
+        if let Some(adapter) = borrower.filter(|&index| table.has_lease(table.adapter(index), now)) {
             let (epoch, head) = (table.adapter(adapter).epoch_in_use(), announcement(mac, vlan, None));
             self.uplinks.push(&mut self.arena, port, UplinkFrame { adapter, epoch, class: 0, head, body: None });
         }

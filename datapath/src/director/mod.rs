@@ -169,6 +169,16 @@ impl DirectorDatapath {
         self.publisher.exchange.wake();
     }
 
+    /// Like [`Self::extend_lease`], for a server lease that covers only these vNICs.
+    pub fn extend_server_lease(&self, grant: Grant, vnics: &[AdapterId]) {
+        self.publisher.exchange.current().extend_server_leases(vnics, grant.until);
+        self.lease.extend_for_some(grant);
+        if let Some((_, machine)) = &self.beacons {
+            machine.extend_lease_for_some(grant.until);
+        }
+        self.publisher.exchange.wake();
+    }
+
     /// Whether frames are carried at this moment.
     pub fn is_serving(&self) -> bool {
         self.lease.check(monotonic_ns()).is_ok()
@@ -237,8 +247,9 @@ fn assemble(
     kernel: Option<KernelTables>,
     workers: Workers,
 ) -> Result<Assembly, StartError> {
-    let lease = Arc::<Lease>::default();
-    let exchange = Exchange::new(Forwarding::default()).map_err(StartError::wait)?;
+    let table = Forwarding::default();
+    let lease = Arc::clone(&table.lease);
+    let exchange = Exchange::new(table).map_err(StartError::wait)?;
     let adopted = |lane| Adopted::new(Arc::clone(&exchange), lane);
     let from_uplinks = FromUplinks::new(adopted(1), arena, outbox, &lease, workers.clone(), &shared);
     let from_rails =

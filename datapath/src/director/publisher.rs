@@ -104,7 +104,7 @@ impl Publisher {
         let mut new_ports = Vec::new();
         let mut open = OpenPorts::of(&former, &lans);
         let ports = lans.into_iter().map(|it| builder.port(&mut open, it, &mut new_ports, problems)).collect();
-        let mut forwarding = Forwarding::new(peers, ports, Arc::clone(&self.shared.learned));
+        let mut forwarding = Forwarding::new(peers, ports, Arc::clone(&self.shared.learned), Arc::clone(&former.lease));
         let mut seen = BTreeSet::new();
         for adapter in adapters {
             let id = adapter.id;
@@ -143,7 +143,7 @@ impl Publisher {
             let former_server = former.index_of(adapter.id).and_then(|it| former.adapter(it).peer);
             let same_binding = former_server.is_some_and(|it| former.peers.entry(it).addresses == server.addresses);
             let port = adapter.port.map(|it| table.port(it).device.clone());
-            classes.add_vnic(adapter.id, &former.classes, same_binding, port, adapter.receiver(server));
+            classes.add_vnic(adapter.id, &former.classes, same_binding, port, adapter.receiver(server, &table.lease));
             classes.add_peer(server, &former.classes);
         }
         classes

@@ -11,6 +11,7 @@ use crate::parts::Parts;
 use crate::peer::PathState;
 use crate::rail::RailEnds;
 use crate::stepper::Stepper;
+use twinrail_proto::domain::AdapterId;
 
 /// The same engines without threads and without a kernel: on rails and ports in memory, run turn by turn by a simulation,
 /// on its clock.
@@ -47,6 +48,11 @@ impl SteppedDirector {
 
     pub fn extend_lease(&self, grant: Grant) {
         self.assembly.lease.extend(grant);
+    }
+
+    pub fn extend_server_lease(&self, grant: Grant, vnics: &[AdapterId]) {
+        self.assembly.publisher.exchange.current().extend_server_leases(vnics, grant.until);
+        self.assembly.lease.extend_for_some(grant);
     }
 
     pub fn paths(&self) -> Vec<PathState> {

@@ -7,6 +7,7 @@ use super::forwarding::{Adapter, Forwarding, Port};
 use crate::Cause;
 use crate::frame::FrameView;
 use crate::peer::Machine;
+use crate::rail::Nanos;
 
 /// Where a frame goes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -65,17 +66,30 @@ pub(crate) fn ingress(adapter: &Adapter, view: &FrameView) -> Result<u16, Cause>
     adapter.membership.ingress(view.ethernet.tag).ok_or(Cause::WrongVlan)
 }
 
-pub(crate) fn route_from_adapter(table: &Forwarding, sender: u32, port: &Port, view: &FrameView, vlan: u16) -> Route {
+pub(crate) fn route_from_adapter(
+    table: &Forwarding,
+    sender: u32,
+    port: &Port,
+    view: &FrameView,
+    vlan: u16,
+    now: Nanos,
+) -> Route {
     if is_group(&view.ethernet.destination) {
         return Route::Flood;
     }
     // A bridge behind the vNIC must not get its own frames back.
-    let is_here = |&it: &u32| table.adapter(it).is_here() && !(it == sender && table.adapter(it).learns());
+    let is_here = |&it: &u32| table.serves(table.adapter(it), now) && !(it == sender && table.adapter(it).learns());
     let here = table.locate(port, vlan, &view.ethernet.destination).filter(is_here);
     here.map_or(Route::Uplink, Route::Adapter)
 }
 
-pub(crate) fn route_from_uplink(table: &Forwarding, port: &Port, view: &FrameView, vlan: u16) -> Result<Route, Cause> {
+pub(crate) fn route_from_uplink(
+    table: &Forwarding,
+    port: &Port,
+    view: &FrameView,
+    vlan: u16,
+    now: Nanos,
+) -> Result<Route, Cause> {
     let to = &view.ethernet.destination;
     if !is_group(to) {
         let takes = |&it: &u32| !table.adapter(it).standby || table.adapter(it).following().is_some();
@@ -88,7 +102,7 @@ pub(crate) fn route_from_uplink(table: &Forwarding, port: &Port, view: &FrameVie
     // A flooded frame of an adapter that is carried here came back by a loop, or from its former home. Of those
     // that use the tunnel, the kernel's program has dropped such frames: it hands over what their servers sent.
     let owner = port.station(vlan, &view.ethernet.source).map(|it| table.adapter(it));
-    if owner.is_some_and(|it| !it.learns() && it.is_in_user_space()) {
+    if owner.is_some_and(|it| !it.learns() && it.is_in_user_space() && table.has_lease(it, now)) {
         return Err(Cause::Looped);
     }
     Ok(Route::Flood)

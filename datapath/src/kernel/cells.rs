@@ -29,6 +29,9 @@ const DROPS: usize = 16;
 /// The control words of the machine's cell.
 const LEASE_END: usize = 0;
 const BYPASS: usize = 1;
+const QUORUM_LEASE_END: usize = 2;
+/// The control word of a vNIC's cell that follows those of `director::following`.
+const SERVER_LEASE_END: usize = 3;
 /// The control word of a peer's cell that follows the times of its beacons.
 const ROOM: usize = 4;
 /// The control word with the QoS class of a peer or a vNIC.
@@ -145,7 +148,22 @@ impl Cell {
 
     /// Of the machine. A grant never shortens the lease.
     pub fn extend_lease(&self, until: Nanos) {
+        self.word(QUORUM_LEASE_END).fetch_max(until, Ordering::Release);
+        self.extend_lease_for_some(until);
+    }
+
+    /// Of the machine: some vNICs have a server lease until then.
+    pub fn extend_lease_for_some(&self, until: Nanos) {
         self.word(LEASE_END).fetch_max(until, Ordering::Release);
+    }
+
+    /// Of a vNIC.
+    pub fn extend_server_lease(&self, until: Nanos) {
+        self.word(SERVER_LEASE_END).fetch_max(until, Ordering::Release);
+    }
+
+    pub fn server_lease_end(&self) -> Nanos {
+        self.read(SERVER_LEASE_END)
     }
 
     pub fn lease_end(&self) -> Nanos {

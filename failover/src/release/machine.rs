@@ -1,10 +1,11 @@
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use twinrail_proto::domain::{Name, Revision};
 
-use super::{AGENT_GRACE, RETRY, Releasing, WITHHOLD_AFTER};
+use super::{AGENT_GRACE, Graces, RETRY, Releasing, WITHHOLD_AFTER};
 use crate::Moment;
-use crate::lease::Grantor;
+use crate::lease::{Grantor, grantor_wait};
 
 /// The inputs that all releases share.
 #[derive(Clone, Debug, Default, Hash)]
@@ -25,7 +26,10 @@ pub(super) struct Machine {
     pub revision: Revision,
     since: Moment,
     pub acknowledged: bool,
-    /// The directors whose lease has ended since the release began. They stay fenced even with a new lease, because a
+    graces: BTreeMap<Name, Duration>,
+    /// When the old server was first known to be confirmed off.
+    server_off_since: Option<Moment>,
+    /// The directors that have stopped since the release began. They stay fenced even with a new lease, because a
     /// returning director must apply all earlier commits before it serves again.
     ended: BTreeSet<Name>,
     proposed: Option<Moment>,
@@ -38,6 +42,8 @@ impl Machine {
             revision: releasing.revision,
             since: now,
             acknowledged: false,
+            graces: BTreeMap::new(),
+            server_off_since: None,
             ended: BTreeSet::new(),
             proposed: None,
         }
@@ -49,14 +55,20 @@ impl Machine {
         self.from == releasing.from && self.revision == releasing.revision
     }
 
+    pub fn set_graces(&mut self, Graces { directors, server_is_off }: Graces, now: Moment) {
+        self.graces = directors;
+        self.server_off_since = server_is_off.then(|| self.server_off_since.unwrap_or(now));
+    }
+
     pub fn on_acknowledged(&mut self, server: &Name, revision: Revision) {
         self.acknowledged |= *server == self.from && revision >= self.revision;
     }
 
     /// Whether the completion is to be proposed now.
     pub fn tick(&mut self, world: &World, leases: &Grantor, now: Moment) -> bool {
-        let unfenced: Vec<Name> = self.unfenced(world).cloned().collect();
-        self.ended.extend(unfenced.into_iter().filter(|it| leases.certainly_ended(it, now).is_ok()));
+        let stopped = self.unfenced(world).filter(|director| now >= self.stopped_at(director, leases));
+        let stopped: Vec<Name> = stopped.cloned().collect();
+        self.ended.extend(stopped);
         let due = self.proposed.is_none_or(|at| now >= at + RETRY) && self.has_let_go(world, now);
         if due {
             self.proposed = Some(now);
@@ -71,13 +83,29 @@ impl Machine {
         if self.acknowledged {
             return Some(self.since);
         }
-        let fenced = self.unfenced(world).map(|it| leases.ends_at(it)).max();
+        let fenced = self.unfenced(world).map(|director| self.stopped_at(director, leases)).max();
         Some(fenced.unwrap_or(self.since).max(self.agent_deadline(world)))
     }
 
     pub fn withholds_from(&self, world: &World, director: &Name, now: Moment) -> bool {
         let in_the_way = !self.acknowledged && self.unfenced(world).any(|it| it == director);
         in_the_way && now >= self.since + WITHHOLD_AFTER
+    }
+
+    pub fn awaited_graces(&self, world: &World, leases: &Grantor) -> BTreeMap<Name, Moment> {
+        let awaited = self.unfenced(world).filter(|director| !self.acknowledged && self.graces.contains_key(*director));
+        awaited.map(|director| (director.clone(), self.stopped_at(director, leases))).collect()
+    }
+
+    /// When a director that gets no further quorum lease has certainly stopped serving the old server.
+    fn stopped_at(&self, director: &Name, leases: &Grantor) -> Moment {
+        let lease_end = leases.ends_at(director);
+        let Some(grace) = self.graces.get(director) else { return lease_end };
+        let grace_end = lease_end + grantor_wait(*grace);
+        match self.server_off_since {
+            Some(since) => leases.end_of_one_given(Some(since)).clamp(lease_end, grace_end),
+            None => grace_end,
+        }
     }
 
     fn has_let_go(&self, world: &World, now: Moment) -> bool {

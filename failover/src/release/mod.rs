@@ -9,7 +9,8 @@
 //!
 //!   let go  =  the old server's agent has acknowledged
 //!           or every director is fenced, and the agent is detached or had AGENT_GRACE to acknowledge
-//!   fenced  =  the director's datapath has applied this release, or its lease has certainly ended
+//!   fenced  =  the director's datapath has applied this release, or it has certainly stopped
+//!   stopped =  its lease has ended, and so has its grace or the last lease from a server that is confirmed off
 //! ```
 //!
 //! Guarantees (safety rule "Release before activation"):
@@ -70,6 +71,15 @@ impl Releasing {
     }
 }
 
+/// What may let directors serve a releasing profile after their quorum leases have ended: see [`crate::grace`].
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+pub struct Graces {
+    /// The longest grace that each director may be using. A director without a grace is omitted.
+    pub directors: BTreeMap<Name, Duration>,
+    /// An operator has confirmed that the old server is off, so it gives no further server lease.
+    pub server_is_off: bool,
+}
+
 /// The server to which a releasing profile moves. `None` if it is being undeployed, or is not being released.
 pub fn target(profile: &Profile) -> Option<&Name> {
     match &profile.binding.as_ref()?.phase {
@@ -107,6 +117,18 @@ impl Releases {
             let machine = known.unwrap_or_else(|| Machine::new(&it, now));
             self.machines.insert(it.profile, machine);
         }
+    }
+
+    /// Sets the graces of a release. Call this after each [`Self::sync`], and before [`Self::tick`].
+    pub fn set_graces(&mut self, profile: &Name, graces: Graces, now: Moment) {
+        if let Some(machine) = self.machines.get_mut(profile) {
+            machine.set_graces(graces, now);
+        }
+    }
+
+    /// The directors whose grace delays a release, each with the time at which it has certainly stopped.
+    pub fn awaited_graces(&self, profile: &Name, leases: &Grantor) -> BTreeMap<Name, Moment> {
+        self.machines.get(profile).map(|machine| machine.awaited_graces(&self.world, leases)).unwrap_or_default()
     }
 
     /// Records whether a server's agent is attached.

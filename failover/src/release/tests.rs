@@ -134,3 +134,20 @@ fn a_director_that_was_removed_is_not_waited_for() {
     releases.on_applied(&name("d2"), Revision(50));
     assert_eq!(releases.tick(&leases, at(10_200)), complete(50));
 }
+
+#[test]
+fn a_grace_is_awaited_until_the_server_is_confirmed_off() {
+    const GRACE: Duration = Duration::from_secs(60);
+    let graces = |server_is_off| Graces { directors: [(name("d2"), GRACE)].into(), server_is_off };
+    let (mut releases, leases) = waiting(false);
+    releases.on_applied(&name("d1"), Revision(50));
+    releases.set_graces(&name("web"), graces(false), at(10_000));
+    let end = at(9900) + grantor_wait(LEASE) + grantor_wait(GRACE);
+    assert_eq!(releases.awaited_graces(&name("web"), &leases), [(name("d2"), end)].into());
+    assert_eq!(releases.tick(&leases, at(20_000)), []);
+    assert_eq!(releases.clone().tick(&leases, end), complete(50));
+
+    releases.set_graces(&name("web"), graces(true), at(20_000));
+    assert_eq!(releases.tick(&leases, at(21_000)), [], "the last server lease may still be valid");
+    assert_eq!(releases.tick(&leases, at(20_000) + grantor_wait(LEASE)), complete(50));
+}

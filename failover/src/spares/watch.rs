@@ -74,6 +74,8 @@ pub enum Wait {
     TooMany,
     /// This director or another one has signs of life.
     SignsOfLife,
+    /// A failed director may have a [grace](crate::grace) for one of its protected profiles.
+    Grace,
 }
 
 impl Wait {
@@ -86,6 +88,10 @@ impl Wait {
             Self::NoAgent => "it is running without its agent. It is replaced after 5 minutes without traffic",
             Self::Unseen => {
                 "it has not been seen since the directors started or regained their quorum, and gets 5 minutes to boot"
+            }
+            Self::Grace => {
+                "a takeover would wait for the quorum grace of an unreachable director. If that director is powered \
+                 off, run `twinrail director confirm-off`"
             }
             Self::TooMany => "too many servers vanished together, which suggests a network or power fault",
             Self::SignsOfLife => {

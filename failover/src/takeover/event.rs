@@ -38,17 +38,28 @@ pub struct Assignment {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct LoginNumber(pub u64);
 
+/// Identifies one uninterrupted stay of a server's initiator at one director. Between two stays, another director may
+/// have sent the vHBA's commands.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct Stay(pub u64);
+
 /// An input of the takeover state machine.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Event {
     /// The applied state names this director as the home. Repeating an assignment has no effect.
     Assigned(Assignment),
+    /// The vHBA has a [grace](crate::grace), so its server may use other directors than the committed home. From now on,
+    /// each login waits for [`Event::Attaching`].
+    FollowServer,
+    /// The bound server asks to attach in the assigned epoch.
+    Attaching(Stay),
     /// This director may serve: it has a lease, and has applied everything that was committed when the lease began.
     LeaseLive,
     LeaseLapsed,
     /// Answers the [`super::Effect::Confirm`] with this number. A quorum round that began *after* that effect has
     /// granted a lease, and this director has applied everything that was committed by then. If a newer epoch was among
-    /// those commits, [`Event::NewerEpoch`] has therefore already been delivered.
+    /// those commits, [`Event::NewerEpoch`] has therefore already been delivered. After [`Event::FollowServer`], a server
+    /// lease that was requested after the effect counts too.
     Confirmed {
         number: u64,
     },

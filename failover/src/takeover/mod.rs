@@ -59,6 +59,11 @@
 //! | Replay | replayed | Admit | Admitted |
 //! | Admitted | a list with LUNs not seen before | TestUnitReady each | UnitAttentions, for those |
 //! | any phase, Away | every SLOW_AFTER | Report | |
+//! | after follow server: a login is due, and the server has not asked | | | AwaitingServer |
+//! | AwaitingServer | attaching | LogIn | LoggingIn |
+//! | after follow server: LoggingIn, Open | attaching, in a new stay | Stop, LogIn | LoggingIn |
+//!
+//! AwaitingServer handles all other events as Away does.
 //!
 //! Guarantees (safety rule "Storage fence"):
 //! * No command of the initiator is sent before every command of earlier homes has ended at the target. A reset also
@@ -78,6 +83,9 @@
 //!   will end this session, and the successor's resets will end this session's commands. The round runs in parallel
 //!   with the fence, so it normally adds no time. Another round precedes each login after a lost session, so that two
 //!   homes do not keep ending each other's sessions.
+//! * **With a grace, the server takes the place of the quorum.** A former home may then serve without knowing of the
+//!   commit, for as long as its server consents. So each fence begins only after the server has come to this director,
+//!   and no reset is skipped.
 //! * If the session is lost in any phase, the fence restarts from the login, and only commands that are still
 //!   unanswered are replayed. Within one epoch, the agent recognises the new session by the target instance that admits
 //!   it (`rail::command::Attached`). Events of an earlier session and unrequested responses are ignored.
@@ -99,7 +107,7 @@ use twinrail_proto::domain::Epoch;
 
 use crate::Moment;
 pub use effect::{Effect, Report};
-pub use event::{Assignment, Event, FencedBy, Heard, Identity, LoginNumber, LoginRefusal, Lun, ResetAnswer};
+pub use event::{Assignment, Event, FencedBy, Heard, Identity, LoginNumber, LoginRefusal, Lun, ResetAnswer, Stay};
 use fence::Fence;
 pub use replay::{ReplayPlan, Unanswered, plan_replay};
 pub use times::{Phase, Span, Times};
@@ -151,7 +159,19 @@ pub struct Takeover {
     fenced: Fenced,
     /// Whether all commands of that session have been answered, and it will send no more.
     drained: bool,
+    server: Server,
     times: Times,
+}
+
+/// What the home knows of the vHBA's server.
+#[derive(Clone, Debug, Default, Hash)]
+struct Server {
+    /// See [`Event::FollowServer`].
+    is_followed: bool,
+    /// The stay of the last request to attach in this epoch.
+    stay: Option<Stay>,
+    /// It has asked to attach since the last login began and the last session was lost.
+    has_asked: bool,
 }
 
 /// LUNs on which no command from before `epoch` can still be running.
@@ -173,6 +193,8 @@ enum State {
         until: Moment,
         confirmed: bool,
     },
+    /// A login is due, and waits for [`Event::Attaching`].
+    AwaitingServer,
     LoggingIn,
     Open(Fence),
     /// Being released, and waiting for commands in flight.
@@ -195,10 +217,10 @@ enum Then {
 /// Omits the times, which affect no decision: machines that differ only in their times behave identically.
 impl Hash for Takeover {
     fn hash<H: Hasher>(&self, hasher: &mut H) {
-        let Self { newest, assignment, lease, login, confirmation, state, fenced, drained, times: _ } = self;
+        let Self { newest, assignment, lease, login, confirmation, state, fenced, drained, server, times: _ } = self;
         let fenced =
             (*drained || matches!(state, State::Finishing { .. } | State::LoggingOut { .. })).then_some(fenced);
-        (newest, assignment, lease, login, confirmation, state, fenced, drained).hash(hasher);
+        (newest, assignment, lease, login, confirmation, state, fenced, drained, server).hash(hasher);
     }
 }
 
@@ -208,6 +230,8 @@ impl Takeover {
         let mut effects = Vec::new();
         match event {
             Event::Assigned(assignment) => self.on_assigned(assignment, now, &mut effects),
+            Event::FollowServer => self.follow_server(now, &mut effects),
+            Event::Attaching(stay) => self.on_attaching(stay, now, &mut effects),
             Event::LeaseLive => self.on_lease_live(now, &mut effects),
             Event::LeaseLapsed => self.on_lease_lapsed(now, &mut effects),
             Event::Confirmed { number } if number == self.confirmation => self.on_confirmed(now, &mut effects),
@@ -227,7 +251,8 @@ impl Takeover {
             State::Away { until, confirmed: true } => Some(*until),
             State::Open(fence) => fence.next_deadline(),
             State::Finishing { deadline } | State::LoggingOut { deadline, .. } => Some(*deadline),
-            State::Idle | State::Lapsed | State::Away { confirmed: false, .. } | State::LoggingIn => None,
+            State::Away { confirmed: false, .. } | State::AwaitingServer => None,
+            State::Idle | State::Lapsed | State::LoggingIn => None,
         };
         own.into_iter().chain(self.times.next_deadline()).min()
     }
@@ -235,7 +260,7 @@ impl Takeover {
     /// The current phase, or `None` if the vHBA is neither being served nor being taken over.
     pub fn phase(&self) -> Option<Phase> {
         match &self.state {
-            State::Away { .. } | State::LoggingIn => Some(Phase::Login),
+            State::Away { .. } | State::AwaitingServer | State::LoggingIn => Some(Phase::Login),
             State::Open(fence) => Some(fence.phase()),
             State::Idle | State::Lapsed | State::Finishing { .. } | State::LoggingOut { .. } => None,
         }
@@ -257,8 +282,9 @@ impl Takeover {
         self.newest = assignment.epoch;
         self.assignment = Some(assignment);
         self.times = Times::new(now);
+        self.server = Server { is_followed: self.server.is_followed, ..Server::default() };
         match self.state {
-            State::Idle | State::Lapsed | State::Away { .. } => self.begin(now, effects),
+            State::Idle | State::Lapsed | State::Away { .. } | State::AwaitingServer => self.begin(now, effects),
             State::LoggingIn => {
                 effects.push(Effect::Stop);
                 self.begin(now, effects);
@@ -283,7 +309,7 @@ impl Takeover {
         self.lease = false;
         match self.state {
             State::Idle | State::Lapsed => return,
-            State::Away { .. } => {}
+            State::Away { .. } | State::AwaitingServer => {}
             State::LoggingIn | State::Open(_) | State::LoggingOut { then: Then::LogIn, .. } => {
                 effects.push(Effect::Stop);
             }
@@ -303,7 +329,8 @@ impl Takeover {
                 self.log_in_if_due(now, effects);
             }
             State::Open(_) => self.in_fence(now, effects, |fence, context| fence.on_confirmed(context)),
-            State::Idle | State::Lapsed | State::LoggingIn | State::Finishing { .. } | State::LoggingOut { .. } => {}
+            State::Idle | State::Lapsed | State::AwaitingServer | State::LoggingIn => {}
+            State::Finishing { .. } | State::LoggingOut { .. } => {}
         }
     }
 
@@ -328,7 +355,7 @@ impl Takeover {
             return;
         }
         match &self.state {
-            State::Idle | State::Lapsed | State::Away { .. } => self.release(now, effects),
+            State::Idle | State::Lapsed | State::Away { .. } | State::AwaitingServer => self.release(now, effects),
             State::LoggingIn => {
                 effects.push(Effect::Stop);
                 self.release(now, effects);
@@ -366,7 +393,8 @@ impl Takeover {
                 effects.extend([Effect::Report(Report::LogoutUnanswered), Effect::Stop]);
                 self.on_logged_out(then, now, effects);
             }
-            State::Idle | State::Lapsed | State::LoggingIn | State::Finishing { .. } | State::LoggingOut { .. } => {}
+            State::Idle | State::Lapsed | State::AwaitingServer | State::LoggingIn => {}
+            State::Finishing { .. } | State::LoggingOut { .. } => {}
         }
     }
 
@@ -376,7 +404,7 @@ impl Takeover {
 
     fn has_connection(&self) -> bool {
         match self.state {
-            State::Idle | State::Lapsed | State::Away { .. } => false,
+            State::Idle | State::Lapsed | State::Away { .. } | State::AwaitingServer => false,
             State::LoggingIn | State::Open(_) | State::Finishing { .. } | State::LoggingOut { .. } => true,
         }
     }

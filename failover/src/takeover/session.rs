@@ -4,7 +4,7 @@ use std::time::Duration;
 use super::fence::{Context, Fence};
 use super::{
     Assignment, Effect, Fenced, Heard, LOG_OUT_WITHIN, LoginRefusal, Lun, MAX_RETRY, Phase, RETRY_DENIED, RETRY_LOGIN,
-    Report, State, Takeover, Then,
+    Report, State, Stay, Takeover, Then,
 };
 use crate::Moment;
 
@@ -14,7 +14,7 @@ impl Takeover {
         let has_session = matches!(self.state, State::Open(_) | State::Finishing { .. } | State::LoggingOut { .. });
         self.drained |= heard == Heard::Drained && has_session;
         match self.state {
-            State::Idle | State::Lapsed | State::Away { .. } => {}
+            State::Idle | State::Lapsed | State::Away { .. } | State::AwaitingServer => {}
             State::LoggingIn => self.on_login_heard(heard, now, effects),
             State::Open(_) if is_over(&heard) => self.on_lost(now, effects),
             State::Open(_) => self.in_fence(now, effects, |fence, context| fence.on_heard(heard, context)),
@@ -47,11 +47,12 @@ impl Takeover {
     }
 
     /// The LUNs that need no reset: those that the previous session had admitted, if it ended with every command
-    /// answered. The epoch must have grown by at most one, which proves that there was no other home in between.
+    /// answered. The epoch must have grown by at most one, which proves that there was no other home in between. It
+    /// proves nothing about stand-ins.
     fn take_spared(&mut self) -> BTreeSet<Lun> {
         let Fenced { epoch, luns } = std::mem::take(&mut self.fenced);
         let is_clean = std::mem::take(&mut self.drained) && self.assigned() <= epoch.next();
-        if is_clean { luns } else { BTreeSet::new() }
+        if is_clean && !self.server.is_followed { luns } else { BTreeSet::new() }
     }
 
     /// Handles the loss of the session. If it was serving LUNs, the next login needs no delay. If it broke during the
@@ -60,6 +61,7 @@ impl Takeover {
         let State::Open(fence) = &self.state else { return };
         let (phase, carried) = (fence.phase(), fence.carries());
         effects.extend([Effect::Report(Report::SessionLost { phase }), Effect::Hold]);
+        self.server.has_asked = false;
         self.times.restart(now);
         self.go_away(if carried { now } else { now + RETRY_LOGIN }, now, effects);
     }
@@ -92,7 +94,42 @@ impl Takeover {
         }
     }
 
+    /// A fence that is under way may have begun while the server was elsewhere, so it starts again.
+    pub(super) fn follow_server(&mut self, now: Moment, effects: &mut Vec<Effect>) {
+        let is_fencing = match &self.state {
+            State::Open(fence) => !fence.carries(),
+            other => matches!(other, State::LoggingIn),
+        };
+        if !std::mem::replace(&mut self.server.is_followed, true) && is_fencing {
+            self.restart(now, effects);
+        }
+    }
+
+    pub(super) fn on_attaching(&mut self, stay: Stay, now: Moment, effects: &mut Vec<Effect>) {
+        let is_new_stay = self.server.stay.replace(stay) != Some(stay);
+        if !self.server.is_followed {
+            return;
+        }
+        self.server.has_asked = true;
+        match self.state {
+            State::AwaitingServer => self.log_in(now, effects),
+            State::LoggingIn | State::Open(_) if is_new_stay => self.restart(now, effects),
+            _ => {}
+        }
+    }
+
+    fn restart(&mut self, now: Moment, effects: &mut Vec<Effect>) {
+        effects.push(Effect::Stop);
+        self.times.restart(now);
+        self.begin(now, effects);
+    }
+
     fn log_in(&mut self, now: Moment, effects: &mut Vec<Effect>) {
+        if self.server.is_followed && !std::mem::take(&mut self.server.has_asked) {
+            self.times.leave(now);
+            self.state = State::AwaitingServer;
+            return;
+        }
         self.login.0 += 1;
         self.times.enter(Phase::Login, now);
         self.state = State::LoggingIn;

@@ -289,3 +289,15 @@ fn what_is_heard_of_a_former_session_changes_nothing() {
         }
     }
 }
+
+#[test]
+fn with_a_grace_each_stay_of_the_server_has_its_own_login() {
+    let mut takeover = Takeover::default();
+    let mut tell = |event| short(&takeover.on_event(event, at(REACHED)));
+    for event in [Event::FollowServer, Event::LeaseLive, assigned(EPOCH)] {
+        assert_eq!(tell(event), "");
+    }
+    assert_eq!(tell(Event::Attaching(Stay(7))), "log in 1");
+    assert_eq!(tell(Event::Attaching(Stay(7))), "");
+    assert_eq!(tell(Event::Attaching(Stay(8))), "stop, log in 2");
+}

@@ -100,6 +100,7 @@ const EXAMPLES: &[(&str, &str)] = &[
     ("token create", "--director d2"),
     ("cluster update", "--director-lost-after 200ms --lease 3s"),
     ("cluster update", "--server-lost-after 30s"),
+    ("cluster update", "--quorum-grace 7d"),
     ("cluster audit", "--resource profiles/web- --limit 100"),
     ("cluster backup", "twinrail.backup --config /etc/twinrail/director.toml \\\n    --passphrase-file pass.txt"),
     ("cluster restore", "twinrail.backup --config /etc/twinrail/director.toml \\\n    --passphrase-file pass.txt"),

@@ -114,6 +114,10 @@ impl Agents {
         self.0.contains_key(server)
     }
 
+    pub fn is_current(&self, server: &Name, session: u64) -> bool {
+        self.0.get(server).is_some_and(|agent| agent.session == session)
+    }
+
     /// The revision of a profile as of which the server has released it.
     pub fn released(&self, server: &Name, profile: &Name) -> Option<Revision> {
         self.0.get(server)?.released.get(profile).copied()

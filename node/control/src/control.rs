@@ -1,5 +1,8 @@
 //! The control core itself: it gives each event to the module that it concerns, and then does what is due.
 
+mod graces;
+mod leases;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
@@ -9,11 +12,12 @@ use twinrail_failover::spares::Wait;
 use twinrail_failover::timing::InForce;
 use twinrail_failover::uplinks::san_lost_after;
 use twinrail_failover::{Health, Moment};
-use twinrail_proto::domain::{AdapterId, Director, Epoch, Name, ResourceKind, Revision, Timing};
+use twinrail_proto::domain::{AdapterId, Director, Epoch, Name, ResourceKind, Timing};
 use twinrail_raft_store::state::{State, Vocabulary};
 
 use crate::agents::{Agents, News};
 use crate::enforcement::Enforcement;
+use crate::grace::Grace;
 use crate::grants::Grants;
 use crate::leader::{best_leader, leads_better};
 use crate::liveness::Liveness;
@@ -22,13 +26,10 @@ use crate::permits::Permits;
 use crate::reconciler::{Reconciler, Stage};
 use crate::recovery::Recoveries;
 use crate::releases::{Heard, ReleaseBook};
-use crate::renewals::{Ask, Renewals};
+use crate::renewals::Renewals;
 use crate::spares::Spares;
 use crate::uplinks::Uplinks;
-use crate::{
-    AgentEvent, Effect, Event, Job, Leadership, LeaseGrant, LeaseRequest, LostServers, Member, Now, PermitGrant,
-    Refusal, Renewal, Seen, Store, Troubles, World,
-};
+use crate::{AgentEvent, Effect, Event, Job, Leadership, LostServers, Member, Now, Seen, Store, Troubles, World};
 
 #[derive(Debug)]
 pub struct Control {
@@ -47,6 +48,9 @@ pub struct Control {
     uplinks: Uplinks,
     enforcement: Enforcement,
     renewals: Renewals,
+    grace: Grace,
+    /// Whether this director had a quorum lease when the agents were last told.
+    had_lease: bool,
     grants: Grants,
     permits: Permits,
     releases: ReleaseBook,
@@ -74,6 +78,8 @@ impl Control {
             uplinks: Uplinks::new(own.clone(), state, now.wall),
             enforcement: Enforcement::new(own.clone()),
             renewals: Renewals::new(timing.own(now.moment).lease(), now.moment),
+            grace: Grace::new(own.clone()),
+            had_lease: false,
             grants: Grants::default(),
             permits: Permits::new(now.moment),
             releases: ReleaseBook::default(),
@@ -173,6 +179,10 @@ impl Control {
                 let answer = self.grant(ticket, request, commit, now.moment);
                 effects.push(Effect::AnswerLease { ticket, answer });
             }
+            Event::Booted { server, session, boot } => self.on_boot(&server, session, boot, state, now.moment),
+            Event::Consented { server, session, consent } => {
+                effects.extend(self.on_consent(&server, session, &consent, state, now.moment));
+            }
             Event::JobDone(left) => self.reconciler.on_done(left),
             Event::MoveAnswered(ticket, answer) => self.moves.on_answer(ticket, answer, now.moment),
         }
@@ -183,6 +193,9 @@ impl Control {
             self.cluster_timing = Some(timing);
             self.timing.change(timing, now);
             effects.push(Effect::NotifyAgents(None));
+        }
+        if let Some(lease_ms) = state.former_lease_ms() {
+            self.timing.heed(Timing { lease_ms, ..self.timing.newest() }, now);
         }
         let (own, of_others) = (self.timing.own(now), self.timing.of_others(now));
         if self.timing_in_use.replace((own, of_others)) != Some((own, of_others)) {
@@ -250,103 +263,10 @@ impl Control {
         if self.enforcement.advance(state, now, effects) {
             self.reconciler.wake();
         }
-        effects.extend(self.renewals.take(self.enforcement.enforced(), now).into_iter().map(Effect::ExtendLease));
-    }
-}
-
-/// Leases, on both sides.
-impl Control {
-    fn renew(&mut self, state: &State, now: Moment, effects: &mut Vec<Effect>) {
-        let lease = self.timing.own(now).lease();
-        let Some(is_news) = self.renewals.due(lease, now) else { return };
-        self.find_stalled(now);
-        let Some(leader) = self.leadership.leader.clone() else { return };
-        let request = LeaseRequest {
-            director: self.own.clone(),
-            enforced: self.enforcement.enforced(),
-            troubles: self.uplinks.own().clone(),
-            cut_off: self.agents.cut_off_from(&leader).map(|it| self.liveness.cut_off(it)).collect(),
-            lost_servers: self.spares.report().clone(),
-            last_permits: self.permits.report(state, now),
-        };
-        let (reports, applied) = (self.enforcement.reports.news(), self.enforcement.applied());
-        let renewal = self.renewals.ask(Ask { leader, request, reports, applied, is_news }, lease, now);
-        effects.push(Effect::RenewLease(Box::new(renewal)));
-    }
-
-    fn on_grant(&mut self, renewal: Renewal, mut grant: LeaseGrant, now: Moment) {
-        if !self.renewals.on_grant(&renewal, &grant, self.timing.own(now).lease(), now) {
-            return;
+        for lease in self.renewals.take(self.enforcement.enforced(), now) {
+            self.grace.on_quorum_lease(lease);
+            effects.push(Effect::ExtendLease(lease));
         }
-        self.enforcement.reports.told(&renewal.reports);
-        if renewal.leader != self.own {
-            self.uplinks.adopt(std::mem::take(&mut grant.troubles));
-            self.liveness.detector.on_served(renewal.asked_at, grant.gathering);
-        }
-    }
-
-    fn grant(
-        &mut self,
-        ticket: u64,
-        request: LeaseRequest,
-        commit: Revision,
-        now: Moment,
-    ) -> Result<LeaseGrant, Refusal> {
-        if !self.leadership.leads {
-            return Err(Refusal::NotLeader);
-        }
-        let (director, lease) = (request.director.clone(), self.timing.of_others(now).lease());
-        self.grants.in_term(self.leadership.term, lease, now);
-        if !self.grants.is_overtaken(&director, ticket) {
-            self.hear(request, now);
-        }
-        if self.releases.withholds_from(&director, now) {
-            return Err(Refusal::Release);
-        }
-        self.grants.grant(&director, commit, lease, now)?;
-        let gathering = self.liveness.detector.gathering(now).is_some();
-        Ok(LeaseGrant { commit, lease: self.timing.own(now).lease(), troubles: self.uplinks.all().clone(), gathering })
-    }
-
-    fn hear(&mut self, request: LeaseRequest, now: Moment) {
-        let LeaseRequest { director, enforced, troubles, cut_off, lost_servers, last_permits } = request;
-        self.permits.hear(&director, last_permits, now);
-        let mut news = self.grants.hear(&director, enforced);
-        if director != self.own {
-            let has_verdicts = self.spares.hear(&director, lost_servers, now);
-            news |= self.uplinks.hear(director, troubles);
-            if self.liveness.hear_relayed(cut_off, now) || has_verdicts {
-                self.reconciler.hurry();
-            }
-        }
-        if news {
-            self.reconciler.wake();
-        }
-    }
-
-    fn find_stalled(&mut self, now: Moment) {
-        let (leased, detector) = (self.lease_left(now).is_some(), &self.liveness.detector);
-        let others = self.members.keys().filter(|it| self.leadership.leads && **it != self.own);
-        let could_renew = others.filter(|it| leased && detector.health(it) != Health::Failed);
-        if self.grants.find_stalled(self.leadership.term, could_renew, self.timing.of_others(now).lease(), now) {
-            self.reconciler.wake();
-        }
-    }
-
-    /// Answers a server's request for permits. The caller must hold the state, so that no release is applied meanwhile.
-    pub fn grant_permits(&mut self, server: &Name, state: &State, now: Moment) -> Option<PermitGrant> {
-        self.lease_left(now)?;
-        self.permits.grant(server, state, now)
-    }
-
-    /// Denies leases to a director that is being removed, until the next call replaces or clears the name.
-    pub fn withhold_lease(&mut self, director: Option<Name>) {
-        self.grants.leaving = director;
-    }
-
-    /// For the leader of `term`: `Ok` if the director's lease has certainly ended, or the time to wait for that.
-    pub fn lease_ended(&mut self, term: u64, director: &Name, now: Moment) -> Result<(), Duration> {
-        self.grants.in_term(term, self.timing.of_others(now).lease(), now).certainly_ended(director, now)
     }
 }
 
@@ -362,6 +282,7 @@ impl Control {
                     let reports = self.agents.applications().filter(|(server, _)| self.liveness.hears(server));
                     Recoveries::due(state, reports).map(Job::Recover)
                 }
+                Stage::SettleGraces => self.settle_graces(state, now),
                 Stage::EndReleases => self.end_releases(state, now),
             };
             if job.is_some() {

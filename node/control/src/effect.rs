@@ -1,14 +1,15 @@
 //! The outputs of the control core.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
-use twinrail_failover::detector;
 use twinrail_failover::release::Complete;
+use twinrail_failover::{detector, grace};
 use twinrail_proto::domain::{Name, Timing};
+use twinrail_raft_store::state::Operation;
 
 use crate::moves::Task;
 use crate::recovery::Recoveries;
-use crate::{Lease, LeaseGrant, Losses, LostServers, PortChange, Refusal, Renewal, Serving, World};
+use crate::{Lease, LeaseGrant, Losses, LostServers, PortChange, Refusal, Renewal, ServerLease, Serving, World};
 
 #[derive(Debug, PartialEq)]
 pub enum Effect {
@@ -35,6 +36,10 @@ pub enum Effect {
     RenewLease(Box<Renewal>),
     /// The datapath may carry what its tables say until the lease ends.
     ExtendLease(Lease),
+    /// Send each of these servers its request for server leases.
+    AskServers(BTreeMap<Name, grace::Request>),
+    /// The datapath may serve these adapters until their leases end, even without a quorum lease.
+    ExtendServerLeases(Vec<ServerLease>),
     /// The answer to the request with this ticket.
     AnswerLease { ticket: u64, answer: Result<LeaseGrant, Refusal> },
 
@@ -54,6 +59,8 @@ pub enum Job {
     ReplaceServers(LostServers),
     /// Commit [`Recoveries::next_operation`], if there is one.
     Recover(Recoveries),
+    /// Commit this [`Operation::SettleGrace`].
+    SettleGraces(Box<Operation>),
     /// Commit [`World::end_release`] for each of them.
     EndReleases(Vec<Complete>),
 }

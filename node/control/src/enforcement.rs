@@ -35,6 +35,8 @@ pub struct Enforcement {
     touched: Touched,
     /// The last value of [`State::qos_revision`].
     qos_revision: Revision,
+    /// The last value of [`State::grace_revision`].
+    grace_revision: Revision,
     /// For each bound profile, the servers that have it in their assignment. Kept because an event has only the new
     /// binding.
     bound: BTreeMap<Name, Vec<Name>>,
@@ -77,6 +79,7 @@ impl Enforcement {
             enforced: Revision(0),
             touched: Touched::Nothing,
             qos_revision: Revision(0),
+            grace_revision: Revision(0),
             bound: BTreeMap::new(),
             under_way: None,
             published: 0,
@@ -115,6 +118,9 @@ impl Enforcement {
     pub fn on_applied(&mut self, revision: Revision, changes: Option<Vec<&Event>>, state: &State) {
         self.applied = revision;
         if std::mem::replace(&mut self.qos_revision, state.qos_revision()) != state.qos_revision() {
+            self.republish();
+        }
+        if std::mem::replace(&mut self.grace_revision, state.grace_revision()) != state.grace_revision() {
             self.republish();
         }
         let Some(changes) = changes else {

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use twinrail_failover::Moment;
+use twinrail_failover::grace::{Boot, Consent};
 use twinrail_failover::vlan_probes::Faults;
 use twinrail_proto::domain::{AdapterId, Epoch, Name, Rail, ResourceKind, Revision};
 use twinrail_raft_store::state;
@@ -60,6 +61,19 @@ pub enum Event<'a> {
         ticket: u64,
         request: LeaseRequest,
         commit: Revision,
+    },
+
+    /// Follows [`AgentEvent::Attached`]. `None`: the agent gives no server leases.
+    Booted {
+        server: Name,
+        session: u64,
+        boot: Option<Boot>,
+    },
+    /// A server's answer to [`Effect::AskServers`](crate::Effect::AskServers).
+    Consented {
+        server: Name,
+        session: u64,
+        consent: Consent,
     },
 
     /// The end of a [`Job`](crate::Job). A placement that was committed gives back the losses that are left.

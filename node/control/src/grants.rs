@@ -66,6 +66,8 @@ struct Term {
 #[derive(Debug, Default)]
 struct Holding {
     enforced: Option<Revision>,
+    /// `enforced` at the last grant.
+    granted_with: Option<Revision>,
     last_valid: Option<Moment>,
     waiting: Vec<(Revision, Moment)>,
 }
@@ -101,6 +103,15 @@ impl Grants {
         self.term.as_ref().filter(|it| it.number == term)?.holders.get(director)?.enforced
     }
 
+    /// The revision that a director enforced at its last grant in this term.
+    pub fn granted_with(&self, term: u64, director: &Name) -> Option<Revision> {
+        self.term.as_ref().filter(|it| it.number == term)?.holders.get(director)?.granted_with
+    }
+
+    pub fn grantor(&self, term: u64) -> Option<&Grantor> {
+        self.term.as_ref().filter(|it| it.number == term).map(|it| &it.grantor)
+    }
+
     /// Records a grant. Must be called before the grant is sent.
     pub fn grant(&mut self, director: &Name, commit: Revision, lease: Duration, now: Moment) -> Result<(), Refusal> {
         if self.leaving.as_ref() == Some(director) {
@@ -108,7 +119,8 @@ impl Grants {
         }
         let term = self.term.as_mut().ok_or(Refusal::NotLeader)?;
         term.grantor.on_granted(director, now);
-        let Holding { enforced, last_valid, waiting } = term.holders.entry(director.clone()).or_default();
+        let Holding { enforced, granted_with, last_valid, waiting } = term.holders.entry(director.clone()).or_default();
+        *granted_with = *enforced;
         waiting.push((commit, now));
         let valid = waiting.extract_if(.., |(commit, _)| *commit <= enforced.unwrap_or_default()).map(|(_, at)| at);
         *last_valid = valid.chain(*last_valid).max();

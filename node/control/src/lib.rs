@@ -15,6 +15,7 @@
 //!                                                ▲
 //!   LeaseRequested ───────────────▶ grants ──────┴──────────▶ AnswerLease
 //!   Tick, RenewNow, LeaseGranted ─▶ renewals ───────────────▶ RenewLease, ExtendLease
+//!   Booted, Consented ────────────▶ grace ──────────────────▶ AskServers, ExtendServerLeases
 //!                                                ▲
 //!   Applied, Published, Adopted, ─▶ enforcement ─┴──────────▶ Publish, NotifyAgents, Carrying, Timing
 //!   Admitted, Announced, Committed
@@ -31,6 +32,8 @@ mod control;
 mod effect;
 mod enforcement;
 mod event;
+mod former_graces;
+mod grace;
 mod grants;
 mod leader;
 mod liveness;
@@ -56,6 +59,7 @@ pub use changes::{Change, Losses, note, planned_change};
 pub use control::Control;
 pub use effect::{Effect, Job};
 pub use event::{Event, Leadership, Member, Path, Peer, Store};
+pub use grace::{ServerLease, StandIns};
 pub use grants::{LeaseGrant, LeaseRequest, Refusal};
 pub use leader::best_leader;
 pub use now::Now;

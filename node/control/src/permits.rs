@@ -2,16 +2,16 @@
 //!
 //! A release that the old server has not acknowledged completes only when no permit of any director can still be valid.
 //! Each director reports the age of its last permit in its lease requests. For a director that sends no report, the end
-//! of its lease counts as the time of its last permit.
+//! of its lease counts as the time of its last permit, or the end of its grace if it has one.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use twinrail_failover::lease::Grantor;
+use twinrail_failover::lease::{Grantor, grantor_wait};
 use twinrail_failover::release::Complete;
 use twinrail_failover::{Moment, permit};
-use twinrail_proto::domain::{BindingPhase, Name, Profile, Revision};
-use twinrail_raft_store::state::{State, Vocabulary};
+use twinrail_proto::domain::{BindingPhase, Director, Name, Profile, Revision};
+use twinrail_raft_store::state::{State, Versioned, Vocabulary};
 
 /// The answer to an agent's request.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -39,9 +39,12 @@ pub fn needs_permit(state: &State, profile: &Profile) -> bool {
 
 #[derive(Debug)]
 pub struct Permits {
-    /// Until this time, a previous process or a director that is now removed may have granted any permit.
+    /// Until this time, a previous process may have granted any permit, and so may a director that is now removed or
+    /// whose grace has been reduced.
     unknown_until: Moment,
     directors: Vec<Name>,
+    /// The last value of [`State::grace_revision`].
+    grace_revision: Revision,
     /// The time of the last permit, by server and by the name under which that server knows the profile.
     granted: BTreeMap<(Name, Name), Moment>,
     /// The longest duration that a valid permit may have, and when it was last configured.
@@ -60,6 +63,7 @@ impl Permits {
         Self {
             unknown_until: started,
             directors: Vec::new(),
+            grace_revision: Revision(0),
             granted: BTreeMap::new(),
             longest: (Duration::ZERO, started),
             releasing: BTreeMap::new(),
@@ -80,14 +84,22 @@ impl Permits {
         }
     }
 
-    /// Grants permits for a server's active profiles. The caller must hold a lease. Returns `None` while reports are
-    /// awaited after a restore, because a profile may be running on another server than the state says.
-    pub fn grant(&mut self, server: &Name, state: &State, now: Moment) -> Option<PermitGrant> {
+    /// Grants permits for those of a server's active profiles that this director has a lease for. Returns `None` while
+    /// reports are awaited after a restore, because a profile may be running on another server than the state says.
+    pub fn grant(
+        &mut self,
+        server: &Name,
+        state: &State,
+        has_lease: impl Fn(&Name) -> bool,
+        now: Moment,
+    ) -> Option<PermitGrant> {
         if !state.awaited_servers().is_empty() {
             return None;
         }
         let mut profiles = BTreeMap::new();
-        for profile in state.profiles_on(server).filter(|profile| needs_permit(state, profile)) {
+        for profile in
+            state.profiles_on(server).filter(|profile| needs_permit(state, profile) && has_lease(&profile.name))
+        {
             let Some(binding) = profile.binding.as_ref().filter(|it| it.phase == BindingPhase::Active) else {
                 continue;
             };
@@ -120,21 +132,25 @@ impl Permits {
             return now;
         }
         let fenced_at = *self.fenced.entry((release.profile.clone(), release.revision)).or_insert(now);
-        let last_grant = |director: &Name| {
+        let grace = state.profiles().get(&release.profile).map(|profile| state.grace_of(&profile.value));
+        let last_grant = |(director, record): (&Name, &Versioned<Director>)| {
             let reported = self.reports.get(director).and_then(|(came, report)| {
                 let last = report.get(&release.profile).filter(|last| last.revision == release.revision)?;
                 Some(*came - last.age)
             });
-            reported.unwrap_or_else(|| leases.ends_at(director).min(fenced_at))
+            let grace = state.possible_grace_at(&record.value, grace.unwrap_or_default());
+            reported.unwrap_or_else(|| (leases.ends_at(director) + grantor_wait(grace.duration())).min(fenced_at))
         };
-        state.directors().keys().map(last_grant).fold(self.unknown_until, Moment::max) + self.longest.0
+        state.directors().iter().map(last_grant).fold(self.unknown_until, Moment::max) + self.longest.0
     }
 
     fn scan(&mut self, state: &State, now: Moment) {
         if self.scanned.replace(state.revision()) == Some(state.revision()) {
             return;
         }
-        if self.directors.iter().any(|director| !state.directors().contains_key(director)) {
+        let has_other_graces =
+            std::mem::replace(&mut self.grace_revision, state.grace_revision()) != state.grace_revision();
+        if has_other_graces || self.directors.iter().any(|director| !state.directors().contains_key(director)) {
             self.unknown_until = now;
         }
         self.directors = state.directors().keys().cloned().collect();
@@ -196,7 +212,7 @@ mod tests {
     fn end(state: &mut State, leases: &Grantor, other: Option<&mut Permits>, change: impl FnOnce(&mut State)) -> u64 {
         let mut leader = Permits::new(at(0));
         leader.follow_duration(state, at(20));
-        leader.grant(&name("s1"), state, at(20)).unwrap();
+        leader.grant(&name("s1"), state, |_| true, at(20)).unwrap();
         leader.report(state, at(20));
         change(state);
         leader.follow_duration(state, at(30));
@@ -217,7 +233,7 @@ mod tests {
         leases.on_granted(&name("d2"), at(25));
         assert_eq!(end(&mut state.clone(), &leases, None, |_| {}), 36, "d2 was cut off under its lease");
         let mut other = Permits::new(at(0));
-        other.grant(&name("s1"), &state, at(23)).unwrap();
+        other.grant(&name("s1"), &state, |_| true, at(23)).unwrap();
         assert_eq!(end(&mut state.clone(), &leases, Some(&mut other), |_| {}), 33, "d2 reports its last permit");
         assert_eq!(end(&mut state.clone(), &leases, Some(&mut Permits::new(at(28))), |_| {}), 38, "d2 has restarted");
     }
@@ -227,7 +243,13 @@ mod tests {
         let state = cluster(Vocabulary::RELEASE_0_4);
         let leases = Grantor::became_leader(LEASE, at(0));
         let timing = Timing::default();
-        let shorten = Operation::SetTiming { timing, if_unset: false, before: None, server_lost_after_ms: Some(2_000) };
+        let shorten = Operation::SetTiming {
+            timing,
+            if_unset: false,
+            before: None,
+            server_lost_after_ms: Some(2_000),
+            quorum_grace: None,
+        };
         assert_eq!(end(&mut state.clone(), &leases, None, |state| drop(apply(state, shorten))), 30);
         let remove = Operation::DeleteDirector { name: name("d2"), if_match: None };
         assert_eq!(end(&mut state.clone(), &leases, None, |state| drop(apply(state, remove))), 40);
@@ -235,7 +257,8 @@ mod tests {
 
     #[test]
     fn no_permit_is_granted_during_a_release_or_before_the_upgrade_is_finalised() {
-        let granted = |state: &State| Permits::new(at(0)).grant(&name("s1"), state, at(1)).unwrap().profiles.len();
+        let granted =
+            |state: &State| Permits::new(at(0)).grant(&name("s1"), state, |_| true, at(1)).unwrap().profiles.len();
         let mut state = cluster(Vocabulary::RELEASE_0_4);
         assert_eq!(granted(&state), 1);
         release(&mut state);

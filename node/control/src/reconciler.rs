@@ -6,7 +6,7 @@
 //! ```text
 //!                      ┌─ committed ─┐
 //!                      ▼             │
-//!   rest ──▶ wait ──▶ Place ─────────┴──▶ StepAside ──▶ ReplaceServers ──▶ Recover ──▶ EndReleases ──▶ rest
+//!   rest ──▶ wait ──▶ Place ─────────┴──▶ StepAside ──▶ ReplaceServers ──▶ Recover ──▶ SettleGraces ──▶ EndReleases
 //!     │                ▲
 //!     └──── hurry ─────┘
 //! ```
@@ -33,6 +33,7 @@ pub enum Stage {
     StepAside,
     ReplaceServers,
     Recover,
+    SettleGraces,
     EndReleases,
 }
 
@@ -116,7 +117,8 @@ impl Reconciler {
             (Some(Stage::Place), None) => Some(Stage::StepAside),
             (Some(Stage::StepAside), _) => Some(Stage::ReplaceServers),
             (Some(Stage::ReplaceServers), _) => Some(Stage::Recover),
-            (Some(Stage::Recover), _) => Some(Stage::EndReleases),
+            (Some(Stage::Recover), _) => Some(Stage::SettleGraces),
+            (Some(Stage::SettleGraces), _) => Some(Stage::EndReleases),
             (Some(Stage::EndReleases) | None, _) => None,
         };
     }
@@ -137,7 +139,8 @@ mod tests {
         assert_eq!(reconciler.next_stage(true, Moment::from_millis(from)), Some(Stage::Place));
         assert_eq!(reconciler.next_stage(true, Moment::from_millis(to)), None, "one job at a time");
         reconciler.on_done(Some(Losses::default()));
-        for stage in [Stage::Place, Stage::StepAside, Stage::ReplaceServers, Stage::Recover, Stage::EndReleases] {
+        use Stage::*;
+        for stage in [Place, StepAside, ReplaceServers, Recover, SettleGraces, EndReleases] {
             assert_eq!(reconciler.next_stage(true, Moment::from_millis(to)), Some(stage));
             reconciler.on_done(None);
         }

@@ -3,11 +3,13 @@
 //! [`twinrail_failover::release`] decides when the old server has certainly released a profile. This module gives it
 //! the state and the reports of agents and directors.
 
+use std::collections::BTreeMap;
+
 use twinrail_failover::Moment;
 use twinrail_failover::lease::Grantor;
-use twinrail_failover::release::{self, Complete, Releases, Releasing};
+use twinrail_failover::release::{self, Complete, Graces, Releases, Releasing};
 use twinrail_failover::spares::Report;
-use twinrail_proto::domain::{Name, Revision};
+use twinrail_proto::domain::{Name, Profile, Revision};
 use twinrail_raft_store::state::{Operation, State};
 
 use crate::World;
@@ -47,6 +49,7 @@ impl ReleaseBook {
         let carriers = state.directors().keys();
         self.releases.sync(releasing.clone().map(|(it, _)| it).collect(), carriers.clone().cloned().collect(), now);
         for (it, profile) in releasing {
+            self.releases.set_graces(&it.profile, graces(state, profile, &it.from), now);
             self.releases.on_agent(&it.from, heard.agents.is_attached(&it.from) && !heard.lost.contains_key(&it.from));
             let released = heard.agents.released(&it.from, profile.name_there());
             if released.is_some_and(|revision| (it.revision..=heard.applied).contains(&revision)) {
@@ -64,10 +67,25 @@ impl ReleaseBook {
         self.releases.is_acknowledged(&release.profile)
     }
 
+    /// See [`Releases::awaited_graces`].
+    pub fn awaited_graces(&self, profile: &Name, leases: &Grantor) -> BTreeMap<Name, Moment> {
+        self.releases.awaited_graces(profile, leases)
+    }
+
     /// The releases that are complete, and when to check again.
     pub fn complete(&mut self, leases: &Grantor, now: Moment) -> (Vec<Complete>, Option<Moment>) {
         (self.releases.tick(leases, now), self.releases.next_deadline(leases))
     }
+}
+
+fn graces(state: &State, profile: &Profile, server: &Name) -> Graces {
+    let grace = state.grace_of(profile);
+    let mut directors = BTreeMap::new();
+    for (name, director) in state.directors() {
+        let possible = state.possible_grace_at(&director.value, grace);
+        directors.extend((!possible.is_none()).then(|| (name.clone(), possible.duration())));
+    }
+    Graces { directors, server_is_off: state.servers_off().contains_key(server) }
 }
 
 impl World {

@@ -16,7 +16,7 @@ use twinrail_proto::domain::{Name, Rail};
 use twinrail_proto::grpc::internal::v1::agent_message::Message;
 use twinrail_proto::grpc::internal::v1::agent_service_client::AgentServiceClient;
 use twinrail_proto::grpc::internal::v1::{
-    AgentMessage, AttachRequest, DirectorMessage, HeldAdapter, PathReport, path_report,
+    AgentMessage, AttachRequest, DirectorMessage, HeldAdapter, PathReport, ServerLeaseRequest, path_report,
 };
 
 use super::application;
@@ -62,6 +62,14 @@ pub struct Attacher {
     /// What every director must know: releases and device reports. Each stream sends the newest.
     pub said: watch::Receiver<Arc<Vec<AgentMessage>>>,
     pub heard: mpsc::Sender<DirectorMessage>,
+    pub lease_requests: mpsc::Sender<LeaseRequest>,
+}
+
+/// A director's request for server leases, with the stream on which it must be answered.
+pub struct LeaseRequest {
+    pub director: Name,
+    pub request: ServerLeaseRequest,
+    pub stream: mpsc::WeakSender<AgentMessage>,
 }
 
 /// Stays attached to one director until the task is dropped.
@@ -151,6 +159,11 @@ async fn attach_once(attacher: &Attacher, director: &Name, untried: Rail) -> Opt
                     inspections.spawn(async move { inspector.inspect(inspection, &has).await });
                 }
                 Some(Ok(DirectorMessage { permit: Some(grant), .. })) => attacher.applications.permits.on_grant(&grant),
+                Some(Ok(DirectorMessage { server_lease: Some(request), .. })) => {
+                    let request = LeaseRequest { director: director.clone(), request, stream: sender.downgrade() };
+                    // If the queue is full, the director's next request replaces this one.
+                    _ = attacher.lease_requests.try_send(request);
+                }
                 Some(Ok(message)) => attacher.heard.send(message).await.ok()?,
                 Some(Err(_)) | None => return drop_channel(attacher, director, rail),
             },

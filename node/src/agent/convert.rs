@@ -57,6 +57,8 @@ pub fn read(message: wire::DirectorMessage, vm_user: VmUser) -> Result<Heard, Me
         clock: _,
         inspection: _,
         permit: _,
+        server_lease: _,
+        has_quorum_lease: _,
         qos,
     } = message;
     let qos = qos.map(|it| read_qos(it, &profiles));

@@ -9,6 +9,7 @@
 
 mod application;
 mod attach;
+mod boot;
 mod convert;
 mod copy;
 mod datapaths;

@@ -1,5 +1,7 @@
 //! The cluster's timing on this server. The configured timing applies until a director sends the cluster's.
 
+use std::time::Duration;
+
 use twinrail_datapath::ServerDatapath;
 use twinrail_failover::timing::InForce;
 use twinrail_proto::domain::Timing;
@@ -38,6 +40,11 @@ impl AgentTiming {
         if std::mem::replace(&mut self.kept, now) != now {
             datapath.set_tempo(tempo(&now));
         }
+    }
+
+    /// The longest lease that a director may be using.
+    pub fn lease(&self) -> Duration {
+        self.in_force.of_others(clock::now()).lease()
     }
 
     /// Why the file is not followed.

@@ -2,7 +2,7 @@
 //! from the homes of vHBAs.
 
 use twinrail_proto::domain::{AdapterId, AdapterKind, Name, Profile, Rail, ResourceKey, ResourceKind};
-use twinrail_proto::grpc::convert::{Path, Problems, adapter_name, etag, parse_reference};
+use twinrail_proto::grpc::convert::{Path, Problems, adapter_name, etag, parse_reference, resource_name};
 use twinrail_proto::grpc::internal::v1 as internal;
 use twinrail_proto::grpc::v1;
 use twinrail_proto::grpc::v1::Reason;
@@ -117,8 +117,10 @@ impl Api {
 
     /// What its home says of a vHBA's session.
     pub(crate) async fn add_session(&self, vhba: &mut v1::Vhba) {
-        let director = vhba.home.as_ref().map(|it| it.director.clone()).unwrap_or_default();
-        let Some(home) = parse(ResourceKind::Director, &director) else { return };
+        let stands_in = self.cluster.stands_in_for(AdapterId(vhba.adapter_id));
+        let home = if stands_in { Some(self.cluster.own().clone()) } else { home_director(vhba.home.as_ref()) };
+        let Some(home) = home else { return };
+        let director = resource_name(ResourceKind::Director, &home);
         let session = self.cluster.vhba_session(AdapterId(vhba.adapter_id), &home).await;
         vhba.session = Some(match session {
             Ok(session) => write_session(session, director),
@@ -181,10 +183,12 @@ impl Api {
     }
 
     fn device_on(&self, server: &Name, adapter: AdapterId, home: Option<&v1::Home>, network: &str) -> v1::Device {
-        if let Some(problem) = self.cluster.quorum_problem().or_else(|| self.cluster.contact_problem(server)) {
+        let is_in_grace = self.cluster.serves_in_grace(server, adapter, home_director(home).as_ref());
+        let no_quorum = self.cluster.quorum_problem().filter(|_| !is_in_grace);
+        if let Some(problem) = no_quorum.or_else(|| self.cluster.contact_problem(server)) {
             return write_device(v1::DeviceState::Pending, problem);
         }
-        let has_home = !is_homeless(home) && !self.is_carried_by_nobody(home, network);
+        let has_home = is_in_grace || !is_homeless(home) && !self.is_carried_by_nobody(home, network);
         let device = match self.cluster.device_fault(server, adapter, has_home) {
             Some((state, problem)) if problem.reason() == Reason::NoHome => return write_device(state, problem),
             Some((state, problem)) => write_device(state, problem),
@@ -195,7 +199,7 @@ impl Api {
 
     /// It stays with a home that is dead, or whose port on the LAN is lost, where no other director can take it.
     fn is_carried_by_nobody(&self, home: Option<&v1::Home>, network: &str) -> bool {
-        let director = home.and_then(|it| parse(ResourceKind::Director, &it.director));
+        let director = home_director(home);
         director.zip(key_of(network)).is_some_and(|(director, network)| self.cluster.is_no_home(&director, &network))
     }
 }
@@ -204,6 +208,10 @@ impl Api {
 fn key_of(network: &str) -> Option<ResourceKey> {
     let key = |kind| parse(kind, network).map(|name| ResourceKey { kind, name });
     key(ResourceKind::Lan).or_else(|| key(ResourceKind::San))
+}
+
+fn home_director(home: Option<&v1::Home>) -> Option<Name> {
+    parse(ResourceKind::Director, &home?.director)
 }
 
 fn is_homeless(home: Option<&v1::Home>) -> bool {

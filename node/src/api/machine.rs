@@ -24,6 +24,7 @@ impl Api {
             message.bandwidth = Some(self.bandwidth(&Link::ServerRail(server.name.clone())));
             message.version = self.cluster.server_version(&server.name);
             message.applications = self.cluster.server_applications(&server.name);
+            message.confirmed_off = self.cluster.local_state().servers_off().contains_key(&server.name);
             message.problem_details = self.cluster.server_problems(&server);
             message.problems = texts(&message.problem_details);
         }
@@ -52,6 +53,7 @@ impl Api {
         director.version = self.cluster.director_version(director.id);
         let name = parse(ResourceKind::Director, &director.name);
         director.bandwidth = name.clone().map(|it| self.bandwidth(&Link::DirectorRail(it)));
+        director.confirmed_off = name.as_ref().is_some_and(|name| self.is_confirmed_off(name));
         if name.as_ref() == Some(self.cluster.own()) {
             director.problem_details = self.cluster.own_problems();
             director.problems = texts(&director.problem_details);
@@ -74,6 +76,7 @@ impl Api {
             }
         }
         cluster.problem_list = Some(self.cluster.problem_list(state, false));
+        cluster.grace_status = Some(self.grace_status(state));
         let qos_problems = state.servers().keys().flat_map(|it| self.cluster.server_qos_problems(it));
         cluster.server_qos_problems = qos_problems.take(MOST_QOS_PROBLEMS).collect();
         let count = |(state, servers): (v1::ServerState, u32)| v1::ServerCount { state: state.into(), servers };

@@ -35,6 +35,7 @@ mod call;
 mod device;
 mod event;
 mod gate;
+mod grace;
 mod host_names;
 mod input;
 mod machine;

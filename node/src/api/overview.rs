@@ -2,7 +2,7 @@
 
 use twinrail_proto::domain::{ResourceKind, Revision, UplinkState};
 use twinrail_proto::grpc::convert::{
-    duration, reference, resource_name, write_admin_state, write_director_role, write_rail, write_timing,
+    duration, reference, resource_name, write_admin_state, write_director_role, write_grace, write_rail, write_timing,
 };
 use twinrail_proto::grpc::v1;
 use twinrail_raft_store::state::{State, Vocabulary};
@@ -46,6 +46,8 @@ pub fn write_cluster(
         unhealthy_servers: Vec::new(),
         server_lost_after: Some(duration(state.server_lost_after())),
         spare_coverage: None,
+        quorum_grace: Some(write_grace(state.quorum_grace())),
+        grace_status: None,
         problem_list: None,
         upgrade_unfinalized: state.cluster().is_some() && state.level() < Vocabulary::NEWEST,
         adapters_without_guarantee: state.suspended_guarantees().len() as u32,

@@ -145,6 +145,7 @@ impl UpdatableResource for Profile {
             apart,
             spare_old_server,
             maintenance,
+            quorum_grace,
             description,
             ..
         } = message;
@@ -163,6 +164,7 @@ impl UpdatableResource for Profile {
                     apart,
                     spare_old_server,
                     maintenance,
+                    quorum_grace,
                 },
                 at,
                 problems,

@@ -21,7 +21,7 @@ impl Api {
     pub fn spare_coverage(&self, state: &State) -> Option<v1::SpareCoverage> {
         let agents = self.cluster.running_agents(state);
         let Coverage { available_spares, protected_profiles, losses_covered, uncovered } =
-            fleet(state, &agents).coverage(&self.cluster.withheld_replacements())?;
+            fleet(state, &agents).coverage(&self.cluster.withheld_replacements(state))?;
         let write = |(profile, problem): (&Profile, MoveProblem)| v1::UncoveredProfile {
             profile: resource_name(ResourceKind::Profile, &profile.name),
             server: reference(ResourceKind::Server, profile.binding.as_ref().map(|it| &it.server)),

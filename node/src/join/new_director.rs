@@ -9,9 +9,11 @@ use clap::{Args, ValueEnum};
 use futures::future::LocalBoxFuture;
 use rustix::process::{Pid, Signal, kill_process};
 use twinrail_proto::domain::api_address::{self, API_SOCKET};
-use twinrail_proto::domain::{DirectorRole, Name, RailAddresses};
+use twinrail_proto::domain::{DirectorRole, Name, QuorumGrace, RailAddresses};
+use twinrail_proto::grpc::convert::write_grace;
 use twinrail_proto::grpc::internal::v1::JoinRequest;
 use twinrail_proto::grpc::v1;
+use twinrail_proto::grpc::v1::cluster_service_client::ClusterServiceClient;
 use twinrail_proto::grpc::v1::director_service_client::DirectorServiceClient;
 use twinrail_security::{Authority, files};
 
@@ -45,6 +47,9 @@ pub struct DirectorInit {
     /// Use RDMA on both rails. Machines that join adopt this setting.
     #[arg(long)]
     verbs: bool,
+    /// Time for which vNICs and disks continue without a quorum, such as 7d. See `twinrail cluster update`.
+    #[arg(long, value_name = "TIME", default_value_t)]
+    quorum_grace: QuorumGrace,
     #[command(flatten)]
     setup: Setup,
 }
@@ -90,7 +95,7 @@ enum Role {
 /// The cluster is bootstrapped by a temporary process, so the configuration has `join = true` from the start.
 pub fn init_director(arguments: DirectorInit) -> LocalBoxFuture<'static, Result<String, JoinError>> {
     Box::pin(async move {
-        let DirectorInit { cluster, name, rail_a: a, rail_b: b, verbs, setup } = arguments;
+        let DirectorInit { cluster, name, rail_a: a, rail_b: b, verbs, quorum_grace, setup } = arguments;
         let (cluster, rails) = (cluster.to_string(), RailAddresses { a, b });
         if let Some(problem) = ways::check(rails, &Default::default()).first() {
             return Err(JoinError::Unfit(problem.text.replace("`[rails]`", "the command")));
@@ -107,8 +112,10 @@ pub fn init_director(arguments: DirectorInit) -> LocalBoxFuture<'static, Result<
                 config.security_dir().display()
             )));
         }
-        bootstrap(&machine.director(&config.data_dir, false, &config.directors)?, &config.data_dir).await?;
+        let temporary = machine.director(&config.data_dir, false, &config.directors)?;
+        let warning = bootstrap(&temporary, &config.data_dir, quorum_grace).await?;
         let next = setup.finish(&machine, &config.directors)?;
+        warning.inspect(|warning| eprintln!("warning: {warning}"));
         // If the unit was started, this waits until the cluster accepts commands.
         registered_store().await;
         Ok(format!(
@@ -118,7 +125,8 @@ pub fn init_director(arguments: DirectorInit) -> LocalBoxFuture<'static, Result<
     })
 }
 
-async fn bootstrap(config: &str, data_dir: &Path) -> Result<(), JoinError> {
+/// Returns a warning if the cluster exists, but lacks its grace.
+async fn bootstrap(config: &str, data_dir: &Path, grace: QuorumGrace) -> Result<Option<String>, JoinError> {
     let program = Path::new("/proc/self/exe");
     let mut command = tokio::process::Command::new(program);
     command
@@ -139,11 +147,26 @@ async fn bootstrap(config: &str, data_dir: &Path) -> Result<(), JoinError> {
         founded = founded => founded.is_ok(),
         _ = director.wait() => false,
     };
+    let warning = if is_founded && !grace.is_none() { set_grace(grace).await.err() } else { None };
+    let warning = warning.map(|cause| {
+        format!("cannot set the quorum grace: {cause}; run `twinrail cluster update --quorum-grace {grace}`")
+    });
     if let Some(pid) = director.id().and_then(|it| Pid::from_raw(it as i32)) {
         _ = kill_process(pid, Signal::TERM);
         _ = director.wait().await;
     }
-    if is_founded { Ok(()) } else { Err(JoinError::Bootstrap(data_dir.to_owned())) }
+    if is_founded { Ok(warning) } else { Err(JoinError::Bootstrap(data_dir.to_owned())) }
+}
+
+async fn set_grace(grace: QuorumGrace) -> Result<(), String> {
+    let client = ClusterServiceClient::connect(format!("unix://{API_SOCKET}")).await;
+    let request = v1::UpdateClusterRequest {
+        cluster: Some(v1::Cluster { quorum_grace: Some(write_grace(grace)), ..Default::default() }),
+        update_mask: Some(prost_types::FieldMask { paths: vec!["quorum_grace".to_owned()] }),
+        ..Default::default()
+    };
+    let updated = client.map_err(|error| error.to_string())?.update_cluster(request).await;
+    updated.map(drop).map_err(|status| status.message().to_owned())
 }
 
 /// A director registers its store as the last step of a bootstrap.

@@ -35,7 +35,11 @@ impl Finding {
 }
 
 #[derive(Clone, Debug, Default)]
-pub struct Findings(BTreeMap<ProblemKey, Finding>);
+pub struct Findings {
+    causes: BTreeMap<ProblemKey, Finding>,
+    /// The profiles whose outages were looked for although there is no quorum.
+    pub checked_profiles: BTreeSet<Name>,
+}
 
 impl Findings {
     /// If the cause was already found, its first text is kept.
@@ -52,14 +56,14 @@ impl Findings {
         text: impl Into<String>,
     ) -> &mut Finding {
         let key = ProblemKey { severity, subject: subject.to_owned(), reason: reason.into(), part: part.to_owned() };
-        self.0.entry(key).or_insert_with(|| Finding { text: text.into(), ..Finding::default() })
+        self.causes.entry(key).or_insert_with(|| Finding { text: text.into(), ..Finding::default() })
     }
 
     /// A cause that was found with several severities has only the highest.
     pub fn into_causes(mut self) -> BTreeMap<ProblemKey, Finding> {
         let mut seen = BTreeSet::new();
-        self.0.retain(|key, _| seen.insert((key.subject.clone(), key.reason, key.part.clone())));
-        self.0
+        self.causes.retain(|key, _| seen.insert((key.subject.clone(), key.reason, key.part.clone())));
+        self.causes
     }
 }
 

@@ -117,7 +117,8 @@ impl List {
     }
 
     /// Without a quorum, most things are not checked, so their problems stay open.
-    pub fn update(&mut self, findings: Findings, has_quorum: bool, now: Now) -> Problems {
+    pub fn update(&mut self, mut findings: Findings, has_quorum: bool, now: Now) -> Problems {
+        let checked = std::mem::take(&mut findings.checked_profiles);
         let findings = findings.into_causes();
         self.note(findings.keys(), now);
         let (symptoms, causes): (Vec<_>, Vec<_>) =
@@ -128,7 +129,11 @@ impl List {
             }
         }
         self.add_unexplained(symptoms, now);
-        self.clear(now, |key| has_quorum || key.subject.starts_with("directors/"));
+        self.clear(now, |ClusterProblem { key, profiles, .. }| {
+            let is_checked_outage =
+                key.severity == Severity::Critical && !profiles.is_empty() && profiles.is_subset(&checked);
+            has_quorum || key.subject.starts_with("directors/") || is_checked_outage
+        });
         self.cleared.sort_by_key(|problem| std::cmp::Reverse(problem.cleared));
         self.cleared.truncate(MAX_CLEARED_PROBLEMS);
         let recovering = self.open.values().filter(|(_, last_found)| last_found.moment != now.moment);
@@ -215,10 +220,10 @@ impl List {
         }
     }
 
-    fn clear(&mut self, now: Now, was_checked: impl Fn(&ProblemKey) -> bool) {
+    fn clear(&mut self, now: Now, was_checked: impl Fn(&ClusterProblem) -> bool) {
         let mut gone = Vec::new();
-        for (key, (_, last_found)) in &mut self.open {
-            if !was_checked(key) {
+        for (key, (problem, last_found)) in &mut self.open {
+            if !was_checked(problem) {
                 *last_found = now;
             } else if now.moment.since(last_found.moment) >= CLEAR_AFTER
                 || is_recorded(key) && last_found.moment != now.moment

@@ -11,7 +11,12 @@ use super::observed::{Cause, Observed};
 pub fn check_cluster(state: &State, observed: &Observed, findings: &mut Findings) {
     add_all(CLUSTER, &observed.cluster, findings);
     if observed.losses_tolerated == 0 && state.directors().len() > 1 {
-        let text = "the loss of one more director would lose the quorum and stop all traffic";
+        let text = match state.longest_grace().is_none() {
+            true => "the loss of one more director would lose the quorum and stop all traffic",
+            false => {
+                "the loss of one more director would lose the quorum, and stop the profiles without a quorum grace"
+            }
+        };
         findings.add(Severity::Warning, CLUSTER, Reason::QuorumAtRisk, text);
     }
     if let Some(severity) = observed.open_access {

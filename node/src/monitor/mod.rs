@@ -10,6 +10,7 @@
 mod advice;
 pub mod disks;
 mod findings;
+mod graces;
 pub mod list;
 mod machines;
 pub mod observed;
@@ -23,7 +24,7 @@ use twinrail_proto::domain::Severity;
 use twinrail_proto::grpc::v1::Reason;
 use twinrail_raft_store::state::State;
 
-use findings::{CLUSTER, Findings};
+use findings::Findings;
 use observed::Observed;
 
 /// Everything that is wrong at this moment.
@@ -31,16 +32,14 @@ pub fn detect(state: &State, observed: &Observed) -> Findings {
     let mut findings = Findings::default();
     machines::check_directors(state, observed, &mut findings);
     if let Some(cause) = &observed.no_quorum {
-        // This one cause explains the state of every profile.
-        let deployed = state.profiles().values().filter(|profile| profile.value.binding.is_some());
-        let finding = findings.add(Severity::Critical, CLUSTER, cause.reason(), &cause.text);
-        finding.profiles.extend(deployed.map(|profile| profile.value.name.clone()));
+        graces::check_without_quorum(state, observed, cause, &mut findings);
         return findings;
     }
     machines::check_cluster(state, observed, &mut findings);
     machines::check_servers(state, observed, &mut findings);
     paths::check(observed, &mut findings);
     profiles::check(state, observed, &mut findings);
+    graces::check_releases(state, observed, &mut findings);
     for (id, task) in state.tasks().iter().filter(|(_, task)| tasks::needs_operator(state, task)) {
         let cause = task.failure().map_or("", |cause| &cause.text);
         let text = format!("failed to {}: {cause}", tasks::summary(&task.goal));

@@ -1,6 +1,7 @@
 //! What the directors observe, as plain data. The reports are sent between directors, so a new field needs a default.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use twinrail_proto::domain::{
@@ -17,6 +18,10 @@ pub struct Observed {
     pub now: UnixMillis,
     /// Why the observing director has no quorum.
     pub no_quorum: Option<Cause>,
+    /// The profiles with server leases: the remaining grace at each director that has one.
+    pub graces: BTreeMap<Name, BTreeMap<Name, Duration>>,
+    /// The profiles whose release waits for a grace: the remaining wait for each director.
+    pub awaited_graces: BTreeMap<Name, BTreeMap<Name, Duration>>,
     pub losses_tolerated: usize,
     /// Set if a director accepts unauthenticated clients. The severity is low if all such directors do so on purpose.
     pub open_access: Option<Severity>,
@@ -86,6 +91,8 @@ pub struct ProfileReport {
     pub revision: Revision,
     /// The adapters that are not up.
     pub faults: BTreeMap<AdapterId, Cause>,
+    /// The directors that the server uses in place of the homes.
+    pub stand_ins: BTreeMap<AdapterId, Name>,
     pub disks: BTreeMap<AdapterId, DiskCounters>,
     pub application: Application,
     pub warnings: Vec<Cause>,

@@ -10,6 +10,7 @@ use twinrail_proto::grpc::v1::Reason;
 use twinrail_raft_store::state::{State, Versioned};
 
 use super::findings::{CLUSTER, Finding, Findings, severity_of};
+use super::graces::director_in_use;
 use super::machines::add_uplink;
 use super::observed::{Application, Cause, LanFault, Observed, ProfileReport, report_of};
 use super::tasks::activity;
@@ -19,20 +20,20 @@ pub(super) fn check(state: &State, observed: &Observed, findings: &mut Findings)
         let profile = &found.value;
         let Some(binding) = &profile.binding else { continue };
         let deployed = Deployed { profile, binding, observed };
-        let report = report_of(&observed.servers, found);
         deployed.check_settings(findings);
         deployed.check_successors(state, findings);
-        if let Some(report) = report.filter(|_| binding.phase == BindingPhase::Active) {
-            deployed.check_report(report, findings);
-        }
-        // The list shows this only if it lasts, and no other problem explains it.
-        if let Some(activity) = activity(binding, report) {
-            let text = format!("profile {} is not available yet: {activity}", profile.name);
-            findings.add(Critical, &deployed.subject(), Reason::ProfileUnavailable, text).affects(profile);
-        }
+        deployed.check_availability(report_of(&observed.servers, found), findings);
     }
     observed.lan_faults.iter().for_each(|fault| add_lan_fault(state, fault, findings));
     check_guarantees(state, findings);
+}
+
+/// Finds the outages of a profile that is served without a quorum.
+pub(super) fn check_in_grace(found: &Versioned<Profile>, observed: &Observed, findings: &mut Findings) {
+    let profile = &found.value;
+    if let Some(binding) = &profile.binding {
+        Deployed { profile, binding, observed }.check_availability(report_of(&observed.servers, found), findings);
+    }
 }
 
 /// A word for a profile that no critical problem affects.
@@ -107,11 +108,24 @@ impl Deployed<'_> {
         home.is_some_and(|home| home.uplinks.get(&network_of(adapter)).is_some_and(Option::is_none))
     }
 
+    fn check_availability(&self, report: Option<&ProfileReport>, findings: &mut Findings) {
+        if let Some(report) = report.filter(|_| self.binding.phase == BindingPhase::Active) {
+            self.check_report(report, findings);
+        }
+        // The list shows this only if it lasts, and no other problem explains it.
+        if let Some(activity) = activity(self.binding, report) {
+            let text = format!("profile {} is not available yet: {activity}", self.profile.name);
+            findings.add(Critical, &self.subject(), Reason::ProfileUnavailable, text).affects(self.profile);
+        }
+    }
+
     fn check_report(&self, report: &ProfileReport, findings: &mut Findings) {
         let mut is_explained = false;
         for adapter in self.profile.adapters() {
             let fault = report.faults.get(&adapter.id).or(self.observed.failing_disks.get(&adapter.id));
-            if let Some(finding) = self.add_outage(&adapter, fault, findings) {
+            let has_quorum = self.observed.no_quorum.is_none();
+            let home = if has_quorum { adapter.home.director.as_ref() } else { director_in_use(&adapter, report) };
+            if let Some(finding) = self.add_outage(&adapter, home, fault, findings) {
                 finding.affects_adapter(self.profile, &adapter);
                 is_explained = true;
             }
@@ -138,10 +152,11 @@ impl Deployed<'_> {
     fn add_outage<'f>(
         &self,
         adapter: &Adapter<'_>,
+        home: Option<&Name>,
         fault: Option<&Cause>,
         findings: &'f mut Findings,
     ) -> Option<&'f mut Finding> {
-        let Some(home) = &adapter.home.director else {
+        let Some(home) = home else {
             let network = network_of(adapter);
             let text = format!("{}/{}: {}", self.profile.name, adapter.name, self.observed.homeless.get(&network)?);
             return Some(findings.add(Critical, &network.to_string(), Reason::NoHome, text));

@@ -78,6 +78,13 @@ pub struct Home {
     pub successors: Vec<Name>,
 }
 
+impl Home {
+    /// Whether the director is the home or one of the successors.
+    pub fn has_candidate(&self, director: &Name) -> bool {
+        self.director.as_ref() == Some(director) || self.successors.contains(director)
+    }
+}
+
 /// A virtual NIC. `profiles/{profile}/vnics/{name}`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Vnic {

@@ -5,7 +5,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use super::{LunNumber, MountOption, Name, PhaseTime, Recovery, UnixMillis};
+use super::{LunNumber, MountOption, Name, PhaseTime, QuorumGrace, Recovery, UnixMillis};
 
 /// Labels of a server, or those that a profile requires of a spare.
 pub type Labels = BTreeMap<String, String>;
@@ -53,6 +53,15 @@ impl Application {
     /// Whether the server has something to stop before the profile leaves.
     pub fn needs_stop(&self) -> bool {
         self.service.is_some() || !self.mounts.is_empty()
+    }
+
+    /// The grace that applies, given the cluster's. A grace can delay the takeover by a spare, so a profile that asks
+    /// for a spare does not inherit it.
+    pub fn quorum_grace(&self, of_cluster: QuorumGrace) -> QuorumGrace {
+        self.recovery.quorum_grace.unwrap_or(match self.on_server_loss {
+            OnServerLoss::Stay => of_cluster,
+            OnServerLoss::Spare => QuorumGrace::NONE,
+        })
     }
 
     /// These settings, overridden by all that `other` sets.

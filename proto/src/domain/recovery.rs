@@ -3,7 +3,7 @@
 use derive_more::Display;
 use serde::{Deserialize, Serialize};
 
-use super::{Name, Revision};
+use super::{Name, QuorumGrace, Revision};
 
 pub const DEFAULT_RESTARTS: u32 = 3;
 pub const MAX_RESTARTS: u32 = 100;
@@ -22,6 +22,9 @@ pub struct Recovery {
     /// After an automatic move, the old server becomes a spare if it is empty.
     pub spare_old_server: bool,
     pub maintenance: bool,
+    /// `None`: see [`Application::quorum_grace`](super::Application::quorum_grace).
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub quorum_grace: Option<QuorumGrace>,
 }
 
 #[derive(Clone, Copy, Debug, Default, Display, PartialEq, Eq, Serialize, Deserialize)]
@@ -73,6 +76,7 @@ impl Recovery {
             apart: other.apart.or(self.apart),
             spare_old_server: self.spare_old_server || other.spare_old_server,
             maintenance: self.maintenance || other.maintenance,
+            quorum_grace: other.quorum_grace.or(self.quorum_grace),
         }
     }
 
@@ -84,6 +88,7 @@ impl Recovery {
             apart: self.apart.filter(|_| other.apart.is_none()),
             spare_old_server: self.spare_old_server && !other.spare_old_server,
             maintenance: self.maintenance && !other.maintenance,
+            quorum_grace: self.quorum_grace.filter(|_| other.quorum_grace.is_none()),
         }
     }
 }

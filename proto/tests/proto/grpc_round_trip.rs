@@ -173,8 +173,10 @@ fn vhba_template() -> impl Strategy<Value = VhbaTemplate> {
 
 fn recovery() -> impl Strategy<Value = Recovery> {
     let on_failure = prop::sample::select(vec![OnFailure::Nothing, OnFailure::Restart, OnFailure::Move]);
-    (on_failure, prop::option::of(1..=MAX_RESTARTS), prop::option::of(name()), any::<[bool; 2]>()).prop_map(
-        |(on_failure, max_restarts, apart, [spare_old_server, maintenance])| Recovery {
+    let grace = prop::option::of((0u32..=1_000_000).prop_map(|seconds| seconds.try_into().unwrap()));
+    (on_failure, prop::option::of(1..=MAX_RESTARTS), prop::option::of(name()), any::<[bool; 2]>(), grace).prop_map(
+        |(on_failure, max_restarts, apart, [spare_old_server, maintenance], quorum_grace)| Recovery {
+            quorum_grace,
             on_failure,
             max_restarts,
             apart,

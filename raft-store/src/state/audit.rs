@@ -35,7 +35,7 @@ impl State {
         let measured = matches!(command.operation, Operation::CompleteReceipt { .. });
         let refused = matches!(command.operation, Operation::NoteRefusal { .. });
         let unseen = refused
-            || matches!(command.operation, Operation::AcknowledgeProblem { .. })
+            || matches!(command.operation, Operation::AcknowledgeProblem { .. } | Operation::ConfirmOff { .. })
             || matches!(&command.operation, Operation::ChangeTask(change) if change.is_requested())
             || matches!(command.operation, Operation::Finalize { level } if self.cluster().is_some() && Some(level) > self.record.level)
             || matches!(
@@ -43,7 +43,9 @@ impl State {
                 Operation::TransferLeadership { .. } | Operation::CorrectTime | Operation::NoteToken { .. }
             );
         let rested = !(changes.released.macs.is_empty() && changes.released.wwns.is_empty());
-        let settings = changes.extras.timing.is_some() || changes.extras.server_lost_after_ms.is_some();
+        let settings = changes.extras.timing.is_some()
+            || changes.extras.server_lost_after_ms.is_some()
+            || changes.extras.quorum_grace.is_some();
         let changed = !changes.events.is_empty() || changes.extras.cluster.is_some() || settings;
         if measured || refused && self.has_many_refusals(changes.at) || !(changed || unseen || rested) {
             return;
@@ -91,10 +93,14 @@ fn describe(operation: &Operation) -> (&'static str, String, String) {
         Found { cluster } => ("found", "cluster".to_owned(), format!(" {cluster}")),
         Outrun { .. } => ("outrun", "cluster".to_owned(), " another branch that servers have followed".to_owned()),
         Rest { .. } => ("rest", "identities".to_owned(), " of adapters that nobody knows".to_owned()),
-        SetTiming { timing, server_lost_after_ms: Some(ms), .. } => {
-            ("set", "cluster".to_owned(), format!(" timing to {timing}, server_lost_after_ms = {ms}"))
+        SetTiming { timing, server_lost_after_ms, quorum_grace, .. } => {
+            let lost_after =
+                server_lost_after_ms.map(|ms| format!(", server_lost_after_ms = {ms}")).unwrap_or_default();
+            let grace = quorum_grace.map(|grace| format!(", quorum_grace = {grace}")).unwrap_or_default();
+            ("set", "cluster".to_owned(), format!(" timing to {timing}{lost_after}{grace}"))
         }
-        SetTiming { timing, .. } => ("set", "cluster".to_owned(), format!(" timing to {timing}")),
+        ConfirmOff { machine } => ("confirm", machine.to_string(), " is powered off".to_owned()),
+        SettleGrace { .. } => ("settle", "cluster".to_owned(), " graces".to_owned()),
         Finalize { level } => ("finalise", "cluster".to_owned(), format!(" at level {level}")),
         CorrectTime => ("correct", TIME.to_owned(), String::new()),
         CreateDirector(it) => on("create", ResourceKind::Director, &it.name),

@@ -4,8 +4,8 @@ use serde::{Deserialize, Serialize};
 use twinrail_proto::domain::{
     AdapterId, AdapterKind, AdminState, Application, Claims, ClusterProblem, Description, Director, DirectorId, Epoch,
     FailoverReceipt, HomeMove, HostAddress, KeyId, Lan, LunChoice, MacAddress, MacSource, MoveProblem, Name,
-    PendingRelease, PhaseTime, Pool, Prepared, QosPolicy, RailAddresses, Renamed, ResourceKey, Revision, SanSpec,
-    Server, Template, Timing, UnixMillis, User, VnicSettings, Wwn, WwnSource,
+    PendingRelease, PhaseTime, Pool, Prepared, QosPolicy, QuorumGrace, RailAddresses, Renamed, ResourceKey, Revision,
+    SanSpec, Server, Template, Timing, UnixMillis, User, VnicSettings, Wwn, WwnSource,
 };
 
 use super::compatibility::rules;
@@ -164,6 +164,21 @@ pub enum Operation {
         /// `None`: unchanged.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         server_lost_after_ms: Option<u64>,
+        /// `None`: unchanged.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        quorum_grace: Option<QuorumGrace>,
+    },
+
+    /// Records an operator's statement that a director or a server is powered off. Releases then no longer wait for the
+    /// grace in which it could take part.
+    ConfirmOff {
+        machine: ResourceKey,
+    },
+    /// Removes the former graces and the confirmations up to these revisions. Each director has applied its revision or
+    /// has certainly stopped, and each server is running again.
+    SettleGrace {
+        directors: Vec<(DirectorId, Revision)>,
+        servers: Vec<(Name, Revision)>,
     },
 
     CreateDirector(Director),

@@ -26,6 +26,7 @@ mod digest;
 mod draft;
 mod effects;
 mod former;
+mod grace;
 mod identity;
 mod index;
 mod invariants;
@@ -55,6 +56,7 @@ use twinrail_proto::domain::{
 pub use bandwidth::{Link, LinkLoad, LinkSpeeds, reservable};
 pub use command::{Command, MoveStep, Operation, ProfileSpec, ServiceAction, VhbaSpec, VnicSpec};
 pub use compatibility::{Vocabulary, rules};
+pub use grace::FormerGrace;
 pub use invariants::Violation;
 pub use outcome::{Applied, Audience, Change, Effect, Event, Outcome};
 pub use pool_usage::PoolUsage;

@@ -10,6 +10,7 @@ use twinrail_proto::domain::{
 
 use super::Change;
 use super::bandwidth::{Link, LinkSpeeds};
+use super::grace::GraceRecord;
 
 /// The point at which a recovered or restored cluster diverged from the former cluster.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -100,6 +101,8 @@ pub(super) struct Record {
     pub awaited_servers: BTreeSet<Name>,
     #[serde(skip_serializing_if = "QosRecord::is_empty")]
     pub qos: QosRecord,
+    #[serde(skip_serializing_if = "GraceRecord::is_empty")]
+    pub grace: GraceRecord,
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub problems: BTreeMap<Name, ClusterProblem>,
     /// By the name of a stored problem.

@@ -86,6 +86,11 @@ impl Backup {
         self.image.state.directors().values().map(|it| &it.value)
     }
 
+    /// See [`Known::with_grace`](super::Known::with_grace).
+    pub fn others_with_grace(&self, identity: &Identity) -> Vec<Name> {
+        self.image.state.others_with_grace(identity.director)
+    }
+
     /// Whether it can be made the store of that director there. Blocks.
     pub fn fits(&self, path: &Path, identity: &Identity) -> Result<(), BackupError> {
         self.check(identity)?;
@@ -98,7 +103,7 @@ impl Backup {
     /// Makes it the store of a director that has none, which is a cluster of its own then. Blocks.
     pub fn restore(self, path: &Path, identity: &Identity, now: UnixMillis) -> Result<Restored, BackupError> {
         self.fits(path, identity)?;
-        let (machine, term, resting) = self.prepare(now);
+        let (machine, term, resting) = self.prepare(identity, now);
         let survivor = replace(path, machine, identity, term, now)?;
         Ok(Restored { revision: survivor.revision, resting })
     }
@@ -112,7 +117,7 @@ impl Backup {
     /// The same as [`Self::restore`], on a disk that may be another one than a directory, and is empty.
     pub fn restore_on(self, disk: &dyn Disk, identity: &Identity, now: UnixMillis) -> Result<(), BackupError> {
         self.check(identity)?;
-        let (machine, term, _) = self.prepare(now);
+        let (machine, term, _) = self.prepare(identity, now);
         Ok(Fresh::alone(disk.location(), machine, identity, term, now)?.write(disk)?)
     }
 
@@ -129,11 +134,12 @@ impl Backup {
     }
 
     /// The state with its term, and how many identities of each pool rest in it.
-    fn prepare(self, now: UnixMillis) -> (Machine, u64, BTreeMap<Name, usize>) {
+    fn prepare(self, identity: &Identity, now: UnixMillis) -> (Machine, u64, BTreeMap<Name, usize>) {
         let term = self.image.meta.last_log_id.map_or(0, |it| it.committed_leader_id().term);
         let mut machine = Machine::from(self.image);
         debug_assert!(machine.last_applied.index().is_some());
         let resting = machine.state.rest_what_comes_next(now);
+        machine.state.confirm_others_off(identity.director);
         (machine, term, resting)
     }
 }

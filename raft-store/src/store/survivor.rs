@@ -19,7 +19,7 @@ use openraft::type_config::alias::LeaderIdOf;
 use openraft::vote::RaftLeaderIdExt;
 use openraft::{LogIdOptionExt, Membership};
 use serde::{Deserialize, Serialize};
-use twinrail_proto::domain::{Director, Revision, UnixMillis};
+use twinrail_proto::domain::{Director, Name, Revision, UnixMillis};
 
 use super::disk::{Disk, SledDisk, durable};
 use super::snapshot::{self, Image, Snapshots};
@@ -50,6 +50,8 @@ pub struct Survivor {
 pub struct Known {
     pub all: Vec<Director>,
     pub voters: BTreeSet<u64>,
+    /// The other directors that may be serving profiles without a quorum. A recovery records them as confirmed off.
+    pub with_grace: Vec<Name>,
 }
 
 /// Blocks.
@@ -60,9 +62,12 @@ pub fn known_directors(path: &Path) -> Result<Known, StoreError> {
     if !path.join("sled").exists() {
         return Err(StoreError::Empty { path: path.to_owned() });
     }
-    let (machine, _) = read(Arc::new(SledDisk::open(path)?))?;
+    let disk = Arc::new(SledDisk::open(path)?);
+    let own = identity::recorded(&*disk)?.map(|identity| identity.director);
+    let (machine, _) = read(disk)?;
+    let with_grace = own.map(|own| machine.state.others_with_grace(own)).unwrap_or_default();
     let all = machine.state.directors().values().map(|it| it.value.clone()).collect();
-    Ok(Known { all, voters: machine.membership.membership().voter_ids().collect() })
+    Ok(Known { all, voters: machine.membership.membership().voter_ids().collect(), with_grace })
 }
 
 /// Blocks. Where it was cut short it is ended by the next call, and the store does not open before that.
@@ -162,6 +167,7 @@ fn prepare(path: &Path, now: UnixMillis) -> Result<Plan, StoreError> {
     }
     // A majority without this store may have given them away.
     machine.state.rest_what_comes_next(now);
+    machine.state.confirm_others_off(identity.director);
     let revision = machine.state.revision();
     lay_out(path, revision, &Fresh::alone(path, machine, &identity, term, now)?)
 }

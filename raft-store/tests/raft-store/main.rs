@@ -3,6 +3,7 @@
 mod state_applications;
 mod state_bandwidth;
 mod state_golden;
+mod state_grace;
 mod state_limits;
 mod state_properties;
 mod state_rejections;

@@ -166,6 +166,8 @@ const BINDINGS: &[Case] = &[
     case!(STORED, "homes db/hba0=d3" => FailedPrecondition, "DIRECTOR_UNFIT", None, Some("directors/d3"), "sans/fast"),
     case!("update-director d2 id=2 drained\nprofile web-1 template=web\nbind web-1 s1 eth0=d1", "homes web-1/eth0=d2" =>
         FailedPrecondition, "DIRECTOR_UNFIT", None, Some("directors/d2"), "drained"),
+    case!("grace 1h", "delete-director d2" => FailedPrecondition, "DIRECTOR_HAS_GRACE", None, Some("directors/d2"),
+        "confirm-off d2"),
     case!(BOUND, "delete-director d1" => FailedPrecondition, "DIRECTOR_IS_HOME", None, Some("directors/d1"), "and 1 more"),
     case!(BOUND, "update-director d1 id=1 role=witness" => FailedPrecondition, "DIRECTOR_IS_HOME", None, Some("directors/d1"), "drain"),
     case!(BOUND, "update-lan prod d2=lan0" => FailedPrecondition, "UPLINK_IN_USE", Some("lan.uplinks[d1]"), Some("directors/d1"), "eth0"),

@@ -94,6 +94,7 @@ fn said(server: u8, address: u8) -> (Says, mpsc::UnboundedReceiver<AgentMessage>
     let attach = AttachRequest {
         server: format!("s{server}"),
         machine_id: format!("machine-{server}"),
+        boot: 0,
         rail_a: format!("10.1.1.{address}"),
         rail_b: format!("10.2.1.{address}"),
         founded: 0,

@@ -39,6 +39,8 @@ twinrail_chaos_tests::named! { Bug "bug" {
     FailedStopIgnored "failed-stop-ignored" "a director takes a failed stop of a service for a success",
     FailedStartAwaited "failed-start-awaited" "a director keeps waiting for a service whose start has failed",
     ExhaustionIgnored "exhaustion-ignored" "a service that has no restart left stays on its server",
+    GraceNotAwaited "grace-not-awaited" "a release completes when the quorum leases have ended, although directors have a grace",
+    ServerLeaseForAll "server-lease-for-all" "one server's lease covers the vNICs of all servers",
 } }
 
 impl harness::Bug for Bug {
@@ -47,7 +49,7 @@ impl harness::Bug for Bug {
     fn kinds(self) -> Vec<Kind> {
         match self {
             // A server and its home must be cut off together for a release that did not wait for them to do harm.
-            Self::ReleaseAtOnce => vec![Kind::Split],
+            Self::ReleaseAtOnce | Self::GraceNotAwaited => vec![Kind::Split],
             // A storm makes servers switch, and no commit follows.
             Self::NoReturn => vec![Kind::Storm],
             // A home that does not run misses that it was left.

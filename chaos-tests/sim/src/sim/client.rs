@@ -3,7 +3,7 @@
 
 use std::rc::Rc;
 
-use twinrail_proto::domain::{MacSource, Name, QosPolicy, Revision, VnicSettings};
+use twinrail_proto::domain::{MacSource, Name, QosPolicy, QuorumGrace, Revision, Timing, VnicSettings};
 use twinrail_raft_store::state::{MoveStep, Operation, ProfileSpec, VnicSpec};
 
 use super::bugs::Bug;
@@ -11,7 +11,7 @@ use super::context::{Context, Event};
 use super::message::{Answer, Call, Intent, Message};
 use super::network::Node;
 use super::observation::{CallEnd, CallKind, Observation};
-use super::params::Params;
+use super::params::{GRACES, Params};
 use super::queue::{MILLI, Nanos};
 use super::rng::{Rng, Stream};
 
@@ -38,6 +38,11 @@ pub fn register(register: usize, value: u32) -> QosPolicy {
         enforced: false,
         description: Default::default(),
     }
+}
+
+pub fn set_grace(grace: QuorumGrace) -> Operation {
+    let (timing, quorum_grace) = (Timing::default(), Some(grace));
+    Operation::SetTiming { timing, if_unset: false, before: None, server_lost_after_ms: None, quorum_grace }
 }
 
 pub fn vnic_spec() -> VnicSpec {
@@ -186,6 +191,10 @@ impl Client {
                 Intent::Apply(Operation::UpdateQosPolicy { policy, if_match: None })
             }
             350..500 if self.meddles && ctx.params.vms > 0 => self.draw_live_move(ctx),
+            500..508 if self.meddles && !ctx.params.grace.is_none() => {
+                let seconds = *self.rng.pick(&[0, GRACES[0], GRACES[1]]);
+                Intent::Apply(set_grace(seconds.try_into().expect("a valid grace")))
+            }
             _ if chosen < changes_from || !self.meddles => {
                 Intent::Read { register: register_name(self.rng.below(REGISTERS as u64) as usize) }
             }

@@ -63,6 +63,7 @@ pub fn draw(rng: &mut Rng, params: &Params, only: &[Kind]) -> Vec<Fault> {
         })
         .collect();
     faults.extend(server_losses(rng, params, only));
+    faults.extend(quorum_losses(rng, params, only));
     brown_outs(&mut faults, params);
     restarts_in_pauses(&mut faults, params);
     faults.sort_by_key(|it| it.at_ms);
@@ -113,6 +114,28 @@ fn server_losses(rng: &mut Rng, params: &Params, only: &[Kind]) -> Vec<Fault> {
         Fault { at_ms, kind: *rng.pick(&kinds), arguments, for_ms }
     };
     (0..count).map(loss).collect()
+}
+
+/// In a world with a grace, directors lack a quorum for longer than a lease: most of them lose power, or a minority is
+/// cut off and still reaches some servers.
+fn quorum_losses(rng: &mut Rng, params: &Params, only: &[Kind]) -> Vec<Fault> {
+    let kinds = [Kind::Power, Kind::Split, Kind::Part];
+    let kinds: Vec<Kind> = kinds.into_iter().filter(|kind| only.is_empty() || only.contains(kind)).collect();
+    let count = if params.grace.is_none() || kinds.is_empty() { 0 } else { rng.between(1, 3) };
+    let mut faults = Vec::new();
+    for _ in 0..count {
+        let (kind, for_ms) = (*rng.pick(&kinds), rng.between(2_000, 6_000));
+        let at_ms = rng.between(WARM_UP / MILLI, (WARM_UP + SAFETY) / MILLI - for_ms);
+        let (arguments, _) = draw_arguments(rng, kind, params);
+        if kind == Kind::Power {
+            let survivor = 1 + rng.below(params.directors.into()) as u8;
+            let others = (1..=params.directors).filter(|director| *director != survivor).map(Argument::Director);
+            faults.extend(others.map(|director| Fault { at_ms, kind, arguments: vec![director], for_ms }));
+        } else {
+            faults.push(Fault { at_ms, kind, arguments, for_ms });
+        }
+    }
+    faults
 }
 
 const BROWN_OUT_MS: u64 = 40;

@@ -36,7 +36,10 @@ impl Judge {
         if self.lines
             && !matches!(
                 observation,
-                Observation::LeaseEnded { .. } | Observation::Acted { .. } | Observation::HeardChosen { .. }
+                Observation::LeaseEnded { .. }
+                    | Observation::Consented { .. }
+                    | Observation::Acted { .. }
+                    | Observation::HeardChosen { .. }
             )
         {
             let said = match observation {

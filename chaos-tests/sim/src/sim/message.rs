@@ -5,11 +5,13 @@ use std::rc::Rc;
 
 use twinrail_control::moves::Application;
 use twinrail_control::{AgentEvent, LeaseGrant, PermitGrant, Renewal};
+use twinrail_failover::grace::{Boot, Consent, Request};
 use twinrail_failover::{Moment, agent};
 use twinrail_proto::domain::{AdapterId, Epoch, Name, Revision};
 use twinrail_raft_store::state::Operation;
 
 use super::consensus;
+use super::queue::Nanos;
 
 #[derive(Clone, Debug)]
 pub enum Message {
@@ -39,6 +41,14 @@ pub enum Message {
     },
     Agent(AgentEvent),
     Assigned(Rc<Assigned>),
+    /// Follows [`AgentEvent::Attached`].
+    Booted(Boot),
+    /// `until`, for the invariants: when a lease that counts from the request really ends.
+    AskServerLease {
+        request: Request,
+        until: Nanos,
+    },
+    Consent(Consent),
     AskPermits {
         asked_at: Moment,
     },
@@ -140,6 +150,7 @@ pub enum Answer {
 #[derive(Clone, Debug, PartialEq)]
 pub struct Assigned {
     pub assignment: agent::Assignment,
+    pub has_quorum_lease: bool,
     /// What else of the adapters the server needs to know.
     pub devices: Vec<(AdapterId, Device)>,
     /// The adapters of each preparation on this server.
@@ -187,7 +198,7 @@ pub enum FrameKind {
 /// Between a server and the home of a vHBA.
 #[derive(Clone, Copy, Debug)]
 pub enum DiskMessage {
-    /// `incarnation`: of the agent that asks.
+    /// `incarnation`: of the agent that asks. It changes with each move to or from a stand-in.
     Attach {
         adapter: AdapterId,
         epoch: Epoch,

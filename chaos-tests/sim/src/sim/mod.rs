@@ -13,6 +13,7 @@
 //!   liveness: faults end for a quorum (a minority may stay dead); everything serves again within a bound
 //!   spares:   a server loses its power in the calm; its protected profiles serve from a spare within a bound
 //!   failover: a home loses its power in the calm; its vNICs answer again within a bound
+//!   grace:    all directors but one lose their power in the calm; adapters and services continue
 //! ```
 //!
 //! The product's code makes all decisions: the control core, `failover`, and the replicated state with its snapshots.
@@ -38,6 +39,7 @@ mod network;
 mod observation;
 pub mod params;
 mod queue;
+mod quorum_loss;
 mod recovery;
 mod replacement;
 mod rng;

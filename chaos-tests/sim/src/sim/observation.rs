@@ -63,9 +63,16 @@ pub enum Observation<'a> {
         term: u64,
         director: u8,
     },
+    /// A server has given a director a lease for an adapter.
+    Consented {
+        director: u8,
+        adapter: AdapterId,
+        until: Nanos,
+    },
     /// A director did something that only a lease allows.
     Acted {
         director: u8,
+        adapter: AdapterId,
     },
     /// A frame left a director for the LAN. `server`: None for an announcement, whose `sent` is earlier by the time
     /// that the server's last word was under way.

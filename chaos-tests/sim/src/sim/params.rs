@@ -1,5 +1,7 @@
 //! A world's size and storage behaviour, drawn from the seed before the run.
 
+use twinrail_proto::domain::QuorumGrace;
+
 use super::network::Node;
 use super::queue::{MILLI, Nanos, SECOND};
 use super::rng::{Rng, Stream};
@@ -18,6 +20,8 @@ pub const FAILOVER_WITHIN: Nanos = 1500 * MILLI;
 pub const SERVER_LOST_AFTER: Nanos = 2 * SECOND;
 /// How long a released identity rests, in seconds of the state's own time.
 pub const QUARANTINE_SECONDS: u64 = 6;
+/// A quorum grace that ends during a fault, and one that outlasts the run, in seconds.
+pub const GRACES: [u32; 2] = [2, 3_600];
 
 /// The application that every server defines.
 pub const SERVICE: &str = "service";
@@ -44,6 +48,8 @@ pub struct Params {
     pub kernels: u64,
     /// All machines use the user-space datapath, and switch ahead of the commit.
     pub user_space_switches: bool,
+    /// The cluster's initial setting. If it has one, clients also change it.
+    pub grace: QuorumGrace,
 }
 
 impl Params {
@@ -64,6 +70,7 @@ impl Params {
             quarantine_seconds: if mac_rests { QUARANTINE_SECONDS } else { 0 },
             kernels: 0,
             user_space_switches: false,
+            grace: QuorumGrace::NONE,
         }
     }
 
@@ -93,6 +100,16 @@ impl Params {
     /// These seeds include every mix of datapaths, and worlds with spare servers.
     pub fn with_vms(self, seed: u64) -> Self {
         Self { vms: if matches!(seed % 10, 0 | 3 | 7) { 2 } else { 0 }, ..self }
+    }
+
+    /// These seeds include every combination of the other choices.
+    pub fn with_grace(self, seed: u64) -> Self {
+        let seconds = match seed % 7 {
+            3 => GRACES[0],
+            6 => GRACES[1],
+            _ => 0,
+        };
+        Self { grace: seconds.try_into().expect("a valid grace"), ..self }
     }
 
     pub fn ordinary_servers(&self) -> u8 {

@@ -11,8 +11,9 @@ use super::faults::{self, Fault};
 use super::invariants::{FAILOVER_BOUND, SERVES};
 use super::judge::Judge;
 use super::network::Node;
-use super::params::{FAILOVER_WITHIN, HEAL_WITHIN, Params, SAFETY, WARM_UP};
+use super::params::{FAILOVER_WITHIN, GRACES, HEAL_WITHIN, Params, SAFETY, WARM_UP};
 use super::queue::{MILLI, Nanos, SECOND};
+use super::quorum_loss::lose_quorum;
 use super::recovery::break_service;
 use super::replacement::{free_spares, lose_server};
 use super::rng::{Rng, Stream};
@@ -59,6 +60,8 @@ pub struct Figures {
     pub replacement: Option<Nanos>,
     /// How long it took until a service that was broken on its server ran on a spare.
     pub recovery: Option<Nanos>,
+    /// How long it took until the last director served the adapters of the others.
+    pub without_quorum: Option<Nanos>,
 }
 
 impl Simulator for Sim {
@@ -78,12 +81,14 @@ impl Simulator for Sim {
     fn summary(all: &[Figures]) -> String {
         format!(
             "{} events per seed; recovery time: {}; vNIC failover time: {}; server replacement time: {}; \
-             service recovery time: {}; {} moves ended; {} live moves completed; {} late announcements tolerated",
+             service recovery time: {}; failover time without a quorum: {}; \
+             {} moves ended; {} live moves completed; {} late announcements tolerated",
             all.iter().map(|it| it.events).sum::<u64>() / all.len().max(1) as u64,
             spread(all.iter().filter_map(|it| it.healed)),
             spread(all.iter().filter_map(|it| it.failover)),
             spread(all.iter().filter_map(|it| it.replacement)),
             spread(all.iter().filter_map(|it| it.recovery)),
+            spread(all.iter().filter_map(|it| it.without_quorum)),
             all.iter().map(|it| it.moves).sum::<usize>(),
             all.iter().map(|it| it.live_moves).sum::<usize>(),
             all.iter().map(|it| it.tolerated).sum::<u64>(),
@@ -96,7 +101,7 @@ fn run(options: &Options, judge: Judge) -> Outcome {
     let mut world = World::new(options.seed, options.bug, schedule.clone(), judge);
     let mut chance = Rng::new(options.seed ^ 0x5eed, Stream::Faults);
     let (mut healed, mut failover, mut replacement) = (None, None, None);
-    let mut recovery = None;
+    let (mut recovery, mut without_quorum) = (None, None);
     if world.run_until(WARM_UP + SAFETY) {
         let dead = chance.permille(DEAD_MINORITY).then(|| director(&mut chance, &world));
         healed = heal(&mut world, dead);
@@ -106,6 +111,11 @@ fn run(options: &Options, judge: Judge) -> Outcome {
         }
         if healed.is_some() && dead.is_none() && world.run_until(world.ctx.now + CALM) {
             failover = fail_over(&mut world, &mut chance);
+        }
+        let has_long_grace = world.ctx.params.grace.duration().as_secs() == u64::from(GRACES[1]);
+        if healed.is_some() && dead.is_none() && has_long_grace && world.run_until(world.ctx.now + 2 * CALM) {
+            without_quorum = lose_quorum(&mut world, &mut chance);
+            healed = healed.filter(|_| heal(&mut world, None).is_some());
         }
         if healed.is_some() && world.ctx.params.services && world.ctx.params.spare_servers > 0 {
             free_spares(&mut world);
@@ -130,6 +140,7 @@ fn run(options: &Options, judge: Judge) -> Outcome {
             failover,
             replacement,
             recovery,
+            without_quorum,
         },
     }
 }
@@ -137,6 +148,7 @@ fn run(options: &Options, judge: Judge) -> Outcome {
 /// The one that the seed draws.
 fn drawn_schedule(options: &Options) -> Vec<Fault> {
     let params = Params::draw(&mut Rng::new(options.seed, Stream::World), true).with_spare_servers(options.seed);
+    let params = params.with_grace(options.seed);
     faults::draw(&mut Rng::new(options.seed, Stream::Faults), &params, &options.kinds)
 }
 
@@ -154,6 +166,7 @@ fn heal(world: &mut World, dead: Option<Node>) -> Option<Nanos> {
             return None;
         }
         world.enable_directors();
+        world.restore_grace(dead);
         match serves(world, since) {
             Ok(()) => return Some(world.ctx.now - since),
             Err(problem) => missing = problem,

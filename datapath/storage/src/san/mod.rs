@@ -75,6 +75,10 @@ pub struct Character {
     pub description: String,
 }
 
+/// In place of `since` in [`San::log_in`]: the previous home may hold its lease for any time. The login must then end
+/// that home's session, or fail.
+pub const STILL_RUNNING: Nanos = Nanos::MAX;
+
 /// A place where vHBAs log in.
 pub trait San: Send + Sync {
     fn character(&self) -> Character;

@@ -5,7 +5,7 @@ use std::str::FromStr;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use twinrail_proto::domain::{LunNumber, MAX_RESTARTS, Name, Wwn};
+use twinrail_proto::domain::{LunNumber, MAX_RESTARTS, Name, QuorumGrace, QuorumGraceError, Wwn};
 use twinrail_proto::grpc::convert::DEFAULT_QUARANTINE_SECONDS;
 
 use crate::bandwidth::Speed;
@@ -124,6 +124,24 @@ impl FromStr for Quarantine {
         humantime::parse_duration(text)
             .map(Self)
             .map_err(|error| format!("{text:?} is not a duration such as 10m: {error}"))
+    }
+}
+
+/// The value of `quorum_grace`: `"7d"`, `"0"` or `0`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(try_from = "toml::Value", into = "String")]
+pub struct Grace(pub QuorumGrace);
+
+impl TryFrom<toml::Value> for Grace {
+    type Error = QuorumGraceError;
+    fn try_from(value: toml::Value) -> Result<Self, QuorumGraceError> {
+        value.as_str().map_or_else(|| value.to_string().parse(), str::parse).map(Self)
+    }
+}
+
+impl From<Grace> for String {
+    fn from(Grace(grace): Grace) -> Self {
+        grace.to_string()
     }
 }
 

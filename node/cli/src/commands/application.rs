@@ -25,7 +25,7 @@ macro_rules! has_application {
     ($Message:ident) => {
         has_application!($Message:
             mounts, service, on_server_loss, spare_labels, vm,
-            on_failure, max_restarts, apart, spare_old_server, maintenance
+            on_failure, max_restarts, apart, spare_old_server, maintenance, quorum_grace
         );
     };
     ($Message:ident: $($field:ident),*) => {

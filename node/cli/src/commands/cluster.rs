@@ -6,10 +6,12 @@ use std::time::{Duration, SystemTime};
 use clap::{Args, Subcommand};
 use comfy_table::Table;
 use prost_types::FieldMask;
+use twinrail_proto::domain::QuorumGrace;
+use twinrail_proto::grpc::convert::write_grace;
 use twinrail_proto::grpc::v1;
 
 use super::drain::{homes, moved};
-use super::{problem, server, spares, upgrade};
+use super::{grace, problem, server, spares, upgrade};
 use crate::failure::Failure;
 use crate::output::{Readable, table};
 use crate::session::{Session, act, list_all, send};
@@ -29,7 +31,7 @@ pub enum ClusterCommand {
         #[arg(long)]
         state_hash: bool,
     },
-    /// Change the failure-detection and lease timeouts.
+    /// Change the failure-detection and lease timeouts, and the quorum grace.
     ///
     /// All machines adopt the new values without interrupting traffic. Omitted settings are unchanged.
     Update(Timing),
@@ -67,6 +69,10 @@ pub enum ClusterCommand {
         /// Skip the confirmation prompt.
         #[arg(long)]
         yes: bool,
+        /// State that each other director is powered off, or has been restarted since it last had a quorum. Required if
+        /// a quorum grace is set.
+        #[arg(long)]
+        confirm_off: bool,
     },
     /// Back up the cluster state to a file.
     ///
@@ -96,6 +102,10 @@ pub enum ClusterCommand {
         /// Skip the confirmation prompt.
         #[arg(long)]
         yes: bool,
+        /// State that each other director is powered off, or has been restarted since it last had a quorum. Required if
+        /// a quorum grace is set.
+        #[arg(long)]
+        confirm_off: bool,
     },
     /// List the rail paths from the responding director to other machines.
     Paths {
@@ -127,18 +137,24 @@ pub struct Timing {
     /// to profiles with --on-server-loss spare.
     #[arg(long, value_name = "TIME", value_parser = humantime::parse_duration)]
     server_lost_after: Option<Duration>,
+    /// Time for which vNICs and disks continue without a quorum, such as 7d; 0 stops them with the lease. A profile can
+    /// override it. While a director is unreachable, a forced move from a silent server waits this long, or for
+    /// `director confirm-off` or `server confirm-off`.
+    #[arg(long, value_name = "TIME")]
+    quorum_grace: Option<QuorumGrace>,
 }
 
 impl Timing {
     /// Builds the update message and its field mask.
     fn read(self) -> Result<(v1::Cluster, FieldMask), Failure> {
-        let Self { hello_interval, missed_hellos, director_lost_after, lease, server_lost_after } = self;
+        let Self { hello_interval, missed_hellos, director_lost_after, lease, server_lost_after, quorum_grace } = self;
         let given = [
             ("timing.hello_interval", hello_interval.is_some()),
             ("timing.missed_hellos", missed_hellos.is_some()),
             ("timing.director_lost_after", director_lost_after.is_some()),
             ("timing.lease", lease.is_some()),
             ("server_lost_after", server_lost_after.is_some()),
+            ("quorum_grace", quorum_grace.is_some()),
         ];
         let paths = given.into_iter().filter(|(_, given)| *given).map(|(path, _)| path.to_owned()).collect();
         let time = |it: Option<Duration>| it.map(prost_types::Duration::try_from).transpose();
@@ -150,7 +166,9 @@ impl Timing {
             lease: time(lease).map_err(too_long)?,
         };
         let server_lost_after = time(server_lost_after).map_err(too_long)?;
-        Ok((v1::Cluster { timing: Some(timing), server_lost_after, ..Default::default() }, FieldMask { paths }))
+        let quorum_grace = quorum_grace.map(write_grace);
+        let cluster = v1::Cluster { timing: Some(timing), server_lost_after, quorum_grace, ..Default::default() };
+        Ok((cluster, FieldMask { paths }))
     }
 }
 
@@ -352,6 +370,8 @@ impl Readable for v1::Cluster {
             self.server_counts.iter().map(|it| format!("{} {}", it.servers, server::state(it.state()))).collect();
         facts.extend((!servers.is_empty()).then(|| ("servers", servers.join(", "))));
         facts.extend(span(self.server_lost_after.as_ref()).map(|it| ("server lost", format!("after {it:?}"))));
+        facts.extend(self.quorum_grace.map(grace::setting_fact));
+        facts.extend(self.grace_status.as_ref().and_then(|status| grace::status_fact(status, &self.answered_by)));
         facts.extend(self.spare_coverage.as_ref().map(spares::coverage_fact));
         facts.extend(carriers(&self.directors).map(|it| ("carrier", it)));
         facts.extend(security(&self.directors));

@@ -10,6 +10,7 @@ use twinrail_proto::grpc::v1;
 use super::cluster::uplink_table;
 use super::description::{DescriptionOption, description_fact};
 use super::drain::{before, until_empty, would_stay};
+use super::grace::confirmation_fact;
 use super::verbs::{Change, Content, Create, Resource, ResourceCommands, Spelling, Verb, present};
 use super::{stamp_facts, task};
 use crate::bandwidth::{Speed, rail_facts};
@@ -44,6 +45,15 @@ pub enum DirectorCommand {
         name: String,
         #[command(flatten)]
         precondition: Precondition,
+    },
+    /// Confirm that an unreachable director is powered off.
+    ///
+    /// Moves and `director remove` then stop waiting for its quorum grace. Check the machine first: if it is only cut
+    /// off, a profile can run on two servers. The confirmation is audited, and ends when the director returns. With
+    /// --force, a reachable director is accepted, which is safe if it was restarted since it last had a quorum.
+    ConfirmOff {
+        /// Name of the director.
+        name: String,
     },
     /// List the devices of a director's machine that could be uplinks.
     Ports {
@@ -172,6 +182,15 @@ impl DirectorCommand {
                 let (name, etag) = (full(ResourceKind::Director, &name), precondition.etag());
                 change!(session, directors.resume_director(ResumeDirectorRequest { name, etag }), director, "resumed");
             }
+            Self::ConfirmOff { name } => {
+                let name = full(ResourceKind::Director, &name);
+                let force = session.force();
+                act!(
+                    session,
+                    directors.confirm_director_off(ConfirmDirectorOffRequest { name, force }),
+                    "confirmed off"
+                );
+            }
             Self::Ports { name } => ports(session, &name).await?,
             Self::TransferLeadership { name } => {
                 let name = full_or_nothing(ResourceKind::Director, name.as_deref());
@@ -259,6 +278,7 @@ impl Readable for v1::Director {
             ("version", or_nothing(&self.version)),
         ];
         facts.extend(rail_facts(self.bandwidth, self.rail_mbps));
+        facts.extend(confirmation_fact(self.confirmed_off));
         facts.extend(self.problems.iter().map(|it| ("problem", it.clone())));
         facts.extend(description_fact(&self.description));
         facts.extend(stamp_facts(self.create_time.as_ref(), self.update_time.as_ref(), &self.etag, now));

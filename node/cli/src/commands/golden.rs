@@ -268,6 +268,14 @@ fn a_cluster() {
     let cluster = v1::Cluster {
         problem_list: None,
         upgrade_unfinalized: false,
+        quorum_grace: Some(prost_types::Duration { seconds: 7 * 86_400, nanos: 0 }),
+        grace_status: Some(v1::GraceStatus {
+            quorum_lost: false,
+            continuing: 1,
+            stopping: 1,
+            stopping_profiles: vec!["profiles/db-1".into()],
+            remaining: Some(prost_types::Duration { seconds: 7 * 86_400, nanos: 0 }),
+        }),
         adapters_without_guarantee: 0,
         guarantee_problems: Vec::new(),
         timing: Some(v1::Timing {

@@ -11,6 +11,7 @@ mod event;
 mod failover;
 #[cfg(test)]
 mod golden;
+mod grace;
 mod history;
 mod libvirt;
 mod live_move;

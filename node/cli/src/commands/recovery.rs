@@ -2,9 +2,11 @@
 
 use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, ValueEnum};
-use twinrail_proto::domain::{DEFAULT_RESTARTS, MAX_RESTARTS};
-use twinrail_proto::grpc::convert::ApplicationFields;
+use twinrail_proto::domain::{DEFAULT_RESTARTS, MAX_RESTARTS, QuorumGrace};
+use twinrail_proto::grpc::convert::{ApplicationFields, write_grace};
 use twinrail_proto::grpc::v1;
+
+use super::grace;
 
 #[derive(Args, Clone, Debug)]
 pub struct RecoveryOptions {
@@ -35,6 +37,15 @@ pub struct RecoveryOptions {
     /// End the maintenance.
     #[arg(long, conflicts_with = "maintenance")]
     no_maintenance: bool,
+    /// Time for which the traffic continues without a quorum, such as 7d, or 0 to stop it with the lease.
+    ///
+    /// By default the cluster's value applies, or 0 with --on-server-loss spare. While a director is unreachable, a grace
+    /// delays a move from a silent server, including the takeover by a spare.
+    #[arg(long, value_name = "TIME")]
+    quorum_grace: Option<QuorumGrace>,
+    /// Return to the default of --quorum-grace.
+    #[arg(long, conflicts_with = "quorum_grace")]
+    default_quorum_grace: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, ValueEnum)]
@@ -62,6 +73,9 @@ impl RecoveryOptions {
         }
         fields.spare_old_server = (fields.spare_old_server || self.spare_old_server) && !self.no_spare_old_server;
         fields.maintenance = (fields.maintenance || self.maintenance) && !self.no_maintenance;
+        if self.default_quorum_grace || self.quorum_grace.is_some() {
+            fields.quorum_grace = self.quorum_grace.map(write_grace);
+        }
     }
 
     pub fn removes_settings(&self) -> bool {
@@ -70,6 +84,7 @@ impl RecoveryOptions {
             || self.no_apart
             || self.no_spare_old_server
             || self.no_maintenance
+            || self.default_quorum_grace
     }
 }
 
@@ -80,6 +95,7 @@ pub fn has_all_settings(profile: &v1::Profile, template: &v1::Template) -> bool 
         && (!profile.apart.is_empty() || template.apart.is_empty())
         && (profile.spare_old_server || !template.spare_old_server)
         && (profile.maintenance || !template.maintenance)
+        && (profile.quorum_grace.is_some() || template.quorum_grace.is_none())
 }
 
 fn restarts(on_failure: v1::OnFailure) -> bool {
@@ -111,6 +127,7 @@ pub fn setting_facts(fields: &ApplicationFields) -> Vec<(&'static str, String)> 
     if fields.spare_old_server {
         facts.push(("old server", "becomes a spare after an automatic move".to_owned()));
     }
+    facts.extend(fields.quorum_grace.map(grace::setting_fact));
     if fields.maintenance {
         facts.push(("MAINTENANCE", "checks, restarts, remounts and automatic moves are suspended".to_owned()));
     }

@@ -11,13 +11,14 @@ use twinrail_proto::grpc::v1;
 
 use super::description::{DescriptionOption, description_fact};
 use super::evacuate::Evacuate;
+use super::grace::confirmation_fact;
 use super::stamp_facts;
 use super::verbs::{self, Content, ResourceCommands, Update, Verb};
 use crate::Precondition;
 use crate::bandwidth::{Speed, rail_facts};
 use crate::failure::Failure;
 use crate::output::{Readable, table};
-use crate::session::{PAGE_SIZE, Session, change, send, submit};
+use crate::session::{PAGE_SIZE, Session, act, change, send, submit};
 use crate::spec::{edit_map, label};
 use crate::text::{NOTHING, age, full, labels, or_nothing, short, word, yes};
 
@@ -34,6 +35,15 @@ pub enum ServerCommand {
     /// Each profile moves as with `twinrail profile move`, and the command waits for all of them. If any profile does
     /// not fit on its target, nothing moves. A blocked move stays pending unless you pass --force.
     Evacuate(Evacuate),
+    /// Confirm that a silent server is powered off.
+    ///
+    /// Its profiles can then leave without waiting for the quorum grace of an unreachable director. Check the machine
+    /// first: if it is only cut off, a profile can run on two servers. The confirmation is audited, and ends when the
+    /// server returns.
+    ConfirmOff {
+        /// Name of the server.
+        name: String,
+    },
 }
 
 impl ServerCommand {
@@ -41,6 +51,11 @@ impl ServerCommand {
         match self {
             Self::Standard(command) => command.run(session).await,
             Self::Evacuate(command) => command.run(session).await,
+            Self::ConfirmOff { name } => {
+                let name = full(ResourceKind::Server, &name);
+                act!(session, servers.confirm_server_off(ConfirmServerOffRequest { name }), "confirmed off");
+                Ok(())
+            }
         }
     }
 }
@@ -236,6 +251,7 @@ impl Readable for v1::Server {
         facts.extend((!self.applications.is_empty()).then(|| ("applications", self.applications.join(", "))));
         facts.extend((!self.key.is_empty()).then(|| ("key", self.key.clone())));
         facts.extend(rail_facts(self.bandwidth, self.rail_mbps));
+        facts.extend(confirmation_fact(self.confirmed_off));
         facts.extend(self.problems.iter().map(|it| ("problem", it.clone())));
         facts.extend(description_fact(&self.description));
         facts.extend(stamp_facts(self.create_time.as_ref(), self.update_time.as_ref(), &self.etag, now));

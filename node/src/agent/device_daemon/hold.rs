@@ -44,6 +44,7 @@ pub(super) async fn hold(common: Common, mut channels: Channels) {
             seals: true,
             qos: true,
             vms: true,
+            stand_ins: true,
         });
     }
 }

@@ -137,6 +137,12 @@ impl DeviceDaemon {
         (is_needed && !report.vms && !report.vhbas.is_empty()).then(|| too_old_to("serve virtual machines"))
     }
 
+    /// `is_needed`: a vHBA has left its home without a commit.
+    pub fn ignores_stand_ins(&self, is_needed: bool) -> Option<String> {
+        let report = self.reports.borrow();
+        (is_needed && !report.stand_ins && !report.vhbas.is_empty()).then(|| too_old_to("fail over without a quorum"))
+    }
+
     pub fn problem(&self) -> Option<String> {
         self.hangs.load(Ordering::Relaxed).then(|| HANGS.to_owned())
     }

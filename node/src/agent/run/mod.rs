@@ -1,5 +1,7 @@
 //! The agent from start to stop.
 
+mod grace;
+mod paths;
 mod reports;
 mod vhbas;
 
@@ -12,15 +14,17 @@ use futures::future::LocalBoxFuture;
 use tokio::sync::{Notify, mpsc, watch};
 use tokio::task::JoinSet;
 use twinrail_datapath::edge::Devices;
-use twinrail_datapath::{Event, Machine, QosTable, ServerConfig as DatapathConfig, ServerDatapath};
+use twinrail_datapath::{Event, QosTable, ServerConfig as DatapathConfig, ServerDatapath};
 use twinrail_failover::agent::{Agent, Assignment, Effect, Refusal};
 use twinrail_failover::ahead;
+use twinrail_failover::grace::Consents;
 use twinrail_proto::domain::{AdapterId, DirectorId, Name, Rail, RailAddresses, Revision};
 use twinrail_proto::grpc::internal::v1::{AgentMessage, AttachRequest, DirectorMessage};
 use twinrail_proto::grpc::v1::Problem;
 
 use super::application::{Applications, shutdown};
-use super::attach::{Attacher, stay_attached};
+use super::attach::{Attacher, LeaseRequest, stay_attached};
+use super::boot::boot;
 use super::convert::{self, Device};
 use super::copy::CopyMark;
 use super::datapaths::Datapaths;
@@ -56,6 +60,7 @@ const MAX_RELEASED: usize = 256;
 
 struct Runner {
     agent: Agent,
+    consents: Consents,
     keeper: Keeper,
     keys: Keys,
     datapath: ServerDatapath,
@@ -119,6 +124,7 @@ async fn run_until_told(
     let _lock = lock(&config.state_dir, LINGERS).await?;
     let (news, mut events) = mpsc::channel(DATAPATH_NEWS);
     let (heard_sender, mut heard) = mpsc::channel(HEARD);
+    let (request_sender, mut lease_requests) = mpsc::channel(HEARD);
     let (memory, learnt) = memory::read(&config.state_dir)?;
     let (_status_socket, mut status_requests) = status::serve(launch.is_some());
     let (keeper, mut durable) = Keeper::start(config.state_dir.clone());
@@ -133,6 +139,7 @@ async fn run_until_told(
         machine_id,
         news,
         heard_sender,
+        request_sender,
     )?;
     runner.publish();
     tracing::info!(server = %config.name, cluster = %config.cluster, "running");
@@ -147,6 +154,10 @@ async fn run_until_told(
         let deadline = runner.agent.next_deadline();
         tokio::select! {
             Some(message) = heard.recv() => runner.hear(message, config.vm_user),
+            Some(request) = lease_requests.recv() => {
+                runner.grant_server_leases(request);
+                continue;
+            }
             _ = watch_guests.tick(), if runner.arrivals.is_watching() => {
                 watch_guests.reset();
                 runner.look_for_guests();
@@ -172,6 +183,7 @@ async fn run_until_told(
             _ = refresh.tick() => {
                 runner.look_at_paths();
                 runner.timing.keep(&runner.datapath);
+                runner.change_consents(|consents| consents.tick(clock::now()));
                 runner.disabled = nics::disabled(&runner.devices);
                 runner.look_at_datapaths();
                 // What had the name of a device may be gone.
@@ -215,6 +227,7 @@ impl Runner {
         machine_id: String,
         news: mpsc::Sender<Event>,
         heard: mpsc::Sender<DirectorMessage>,
+        lease_requests: mpsc::Sender<LeaseRequest>,
     ) -> Result<Self, AgentError> {
         let (rails, kinds) = (config.rails.addresses(), rail_kinds(config.rail, &config.verbs));
         let datapath_config = DatapathConfig {
@@ -234,6 +247,7 @@ impl Runner {
         let applications = Applications::new(config, &machine_id);
         let request = AttachRequest {
             server: config.name.to_string(),
+            boot: boot(&config.vhba.run_dir, &machine_id),
             machine_id,
             rail_a: rails.a.to_string(),
             rail_b: rails.b.to_string(),
@@ -258,9 +272,11 @@ impl Runner {
             copy: Arc::new(CopyMark::open(config.state_dir.clone(), rails)),
             said: hears,
             heard,
+            lease_requests,
         };
         Ok(Self {
             agent,
+            consents: Consents::default(),
             keeper,
             keys,
             datapath,
@@ -298,6 +314,7 @@ impl Runner {
 
     fn hear(&mut self, message: DirectorMessage, vm_user: VmUser) {
         let (has, new_key) = (convert::held(&message), self.keys.hear(&message));
+        let has_quorum_lease = message.has_quorum_lease;
         let heard = match convert::read(message, vm_user) {
             Ok(heard) => heard,
             Err(error) => {
@@ -314,7 +331,9 @@ impl Runner {
             |it: &Effect| matches!(it, Effect::Refuse(Refusal::OldRevision { .. } | Refusal::OtherCluster { .. }));
         let Assignment { from, revision, .. } = &heard.assignment;
         self.attacher.followed.hear(self.agent.memory(), from, *revision, clock::now());
+        self.consents.on_quorum_lease(from, has_quorum_lease, clock::now());
         if !effects.iter().any(refused) {
+            self.consents.on_assignment(&heard.assignment, |adapter| heard.vhbas.contains_key(&adapter));
             changed |=
                 self.assigned_vhbas.is_none() || self.devices != heard.devices || self.directors != heard.directors;
             if self.devices != heard.devices {
@@ -372,33 +391,6 @@ impl Runner {
     fn look_at_datapaths(&mut self) {
         self.datapaths.update(self.datapath.carried());
         self.say();
-    }
-
-    fn look_at_paths(&mut self) {
-        let states = self.datapath.paths();
-        let mut up = BTreeSet::new();
-        for state in states.iter().filter(|it| it.up) {
-            if let Machine::Director(name) = &state.peer {
-                up.insert((name.clone(), state.rail));
-            }
-        }
-        let table = Arc::new(PathTable::new(states));
-        let low_mtus = table.mtu_problems();
-        self.path_table.send_replace(table);
-        let changes: Vec<(Name, Rail)> = self.up.symmetric_difference(&up).cloned().collect();
-        self.met.extend(up.iter().cloned());
-        self.up = up;
-        for (director, rail) in changes {
-            let now_up = self.up.contains(&(director.clone(), rail));
-            let effects = self.agent.on_path(&director, rail, now_up, clock::now());
-            self.act(effects);
-            self.follow_vhbas();
-        }
-        if self.low_mtus != low_mtus {
-            self.low_mtus = low_mtus;
-            self.follow_vhbas();
-            self.report_network();
-        }
     }
 
     /// Does what was decided, in its order: the table is published once, before anything that relies on it.

@@ -26,9 +26,10 @@ impl Runner {
     }
 
     fn wanted(&self, id: AdapterId, assigned: Assigned, route: &Route) -> Wanted {
-        let director = self.director_ids.iter().find(|(_, it)| Some(*it) == route.home.as_ref());
+        let chosen = self.consents.stand_in(id, route).or(route.home.as_ref());
+        let director = self.director_ids.iter().find(|(_, it)| Some(*it) == chosen);
         let home = director.map(|(&director, _)| Home { director, epoch: route.epoch });
-        let path = |rail| route.home.clone().map(|it| (it, rail)).filter(|it| self.met.contains(it));
+        let path = |rail| chosen.cloned().map(|it| (it, rail)).filter(|it| self.met.contains(it));
         let is_usable = |it: (Name, Rail)| {
             self.up.contains(&it) && !self.path_table.borrow().is_avoided(&Machine::Director(it.0), it.1)
         };

@@ -7,7 +7,8 @@ use std::sync::OnceLock;
 use tonic::{Request, Response};
 use twinrail_proto::domain::{ResourceKind, Revision, Timing, Upgrade};
 use twinrail_proto::grpc::convert::{
-    Path, Problems, duration, parse_reference, read_millis, read_timing, resource_name, timestamp, write_timing,
+    Path, Problems, duration, parse_reference, read_grace, read_millis, read_timing, resource_name, timestamp,
+    write_grace, write_timing,
 };
 use twinrail_proto::grpc::v1;
 use twinrail_raft_store::state::{AuditEntry, Operation, State, TaskChange, Vocabulary};
@@ -41,14 +42,14 @@ impl v1::cluster_service_server::ClusterService for Api {
         let (head, applied) = loop {
             let before = OnceLock::new();
             let present = |state: &State| {
-                let _first = before.set((state.timing(), state.server_lost_after()));
+                let _first = before.set((state.timing(), state.server_lost_after(), state.quorum_grace()));
                 Ok((what_is_set(state, of_files), Revision(0)))
             };
             let read = |cluster: v1::Cluster, _| {
                 let at = Path::Root("cluster");
                 let timing = cluster.timing.unwrap_or_default();
                 let timing = checked(|problems| read_timing(timing, &at.field("timing"), problems))?;
-                let (before, lost_after) = before.get().copied().unwrap_or_default();
+                let (before, lost_after, grace) = before.get().copied().unwrap_or_default();
                 let read = |it| checked(|problems| read_millis(Some(it), &at.field("server_lost_after"), problems));
                 // An unchanged value is left out, so that directors of 0.2 can read the command.
                 let server_lost_after_ms = cluster
@@ -56,7 +57,9 @@ impl v1::cluster_service_server::ClusterService for Api {
                     .map(read)
                     .transpose()?
                     .filter(|it| u128::from(*it) != lost_after.as_millis());
-                Ok(Operation::SetTiming { timing, if_unset: false, before, server_lost_after_ms })
+                let read = |value| checked(|problems| read_grace(value, &at.field("quorum_grace"), problems));
+                let quorum_grace = cluster.quorum_grace.map(read).transpose()?.filter(|new| *new != grace);
+                Ok(Operation::SetTiming { timing, if_unset: false, before, server_lost_after_ms, quorum_grace })
             };
             let (head, operation) = self.merge(&head, &update, present, read).await?;
             match self.change(&head, Intent::Apply(operation)).await {
@@ -152,6 +155,7 @@ fn what_is_set(state: &State, of_files: Timing) -> v1::Cluster {
     v1::Cluster {
         timing: Some(write_timing(&state.timing().unwrap_or(of_files))),
         server_lost_after: Some(duration(state.server_lost_after())),
+        quorum_grace: Some(write_grace(state.quorum_grace())),
         ..Default::default()
     }
 }
@@ -192,7 +196,13 @@ mod tests {
         let changed = Timing { lease_ms: 8_000, ..of_files };
         let operations = [
             Operation::Found { cluster: "lab".to_owned() },
-            Operation::SetTiming { timing: changed, if_unset: false, before: None, server_lost_after_ms: None },
+            Operation::SetTiming {
+                timing: changed,
+                if_unset: false,
+                before: None,
+                server_lost_after_ms: None,
+                quorum_grace: None,
+            },
         ];
         for (revision, operation) in (1..).map(Revision).zip(operations) {
             let command = Command { request_id: None, at: 1, actor: "test".to_owned(), intent: 0, rules: 0, operation };

@@ -39,6 +39,16 @@ standard_service! {
             Ok(Response::new(v1::ResumeDirectorResponse { director, outcome: Some(outcome) }))
         }
 
+        async fn confirm_director_off(
+            &self,
+            request: Request<v1::ConfirmDirectorOffRequest>,
+        ) -> Reply<v1::ConfirmDirectorOffResponse> {
+            let (head, v1::ConfirmDirectorOffRequest { name, request_id, validate_only, force }) = Head::split(request);
+            let head = head.change(request_id, validate_only);
+            let outcome = self.confirm_off(&head, ResourceKind::Director, &name, force).await?;
+            Ok(Response::new(v1::ConfirmDirectorOffResponse { outcome: Some(outcome) }))
+        }
+
         async fn restart_director(
             &self,
             request: Request<v1::RestartDirectorRequest>,

@@ -28,6 +28,16 @@ standard_service! {
             self.evacuate(&head, &name, &target).await.map(Response::new)
         }
 
+        async fn confirm_server_off(
+            &self,
+            request: Request<v1::ConfirmServerOffRequest>,
+        ) -> Reply<v1::ConfirmServerOffResponse> {
+            let (head, v1::ConfirmServerOffRequest { name, request_id, validate_only }) = Head::split(request);
+            let head = head.change(request_id, validate_only);
+            let outcome = self.confirm_off(&head, ResourceKind::Server, &name, false).await?;
+            Ok(Response::new(v1::ConfirmServerOffResponse { outcome: Some(outcome) }))
+        }
+
         async fn forget_machine(&self, request: Request<v1::ForgetMachineRequest>) -> Reply<v1::ForgetMachineResponse> {
             let (head, v1::ForgetMachineRequest { name, etag, request_id, validate_only, force }) = Head::split(request);
             let head = head.change(request_id, validate_only).forced(force);

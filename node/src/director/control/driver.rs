@@ -134,6 +134,8 @@ impl Driver {
             Effect::CountTraffic => _ = self.tasks.spawn(spares::count_traffic(core.clone())),
             Effect::RenewLease(renewal) => _ = self.tasks.spawn(lease::renew(core.clone(), renewal)),
             Effect::ExtendLease(lease) => core.extend_lease(lease),
+            Effect::AskServers(requests) => core.ask_servers(requests),
+            Effect::ExtendServerLeases(leases) => core.extend_server_leases(leases),
             Effect::AnswerLease { ticket, answer } => _ = self.answers.remove(&ticket).map(|it| it.send(answer)),
             Effect::Job(job) => _ = self.tasks.spawn(jobs::run(core.clone(), *job)),
             Effect::Move(task) => _ = self.tasks.spawn(run_move_task(Cluster::new(core.clone()), *task)),

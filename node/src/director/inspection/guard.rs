@@ -154,6 +154,8 @@ fn can_disrupt(operation: &Operation) -> bool {
         DeleteDirector { .. } | DeleteServer { .. } | DeleteProfile { .. } | Delete { .. } => false,
         // A drain has its own check, `check_drain`.
         SetAdminState { .. } => false,
+        // The machine is off, so nothing that it ran is left to disrupt.
+        ConfirmOff { .. } => false,
         // These leave devices, disks and services in place.
         Finalize { .. } | SetTiming { .. } | TransferLeadership { .. } | Rename { .. } | RenameAdapter { .. } => false,
         UpdatePool { .. } | UpdateQosPolicy { .. } | EnforceQosPolicies => false,
@@ -163,6 +165,6 @@ fn can_disrupt(operation: &Operation) -> bool {
         RepeatAnswer | TakeBack { .. } | Found { .. } | CorrectTime | Outrun { .. } | Rest { .. } => false,
         ClaimDirector { .. } | AttachServer { .. } | RecordLinkSpeeds(_) | Claim { .. } => false,
         DeferRelease { .. } | CompleteRelease { .. } | KeepBinding { .. } | StopAwaiting { .. } => false,
-        ChangeHomes { .. } | CompleteReceipt { .. } => false,
+        ChangeHomes { .. } | CompleteReceipt { .. } | SettleGrace { .. } => false,
     }
 }

@@ -136,7 +136,7 @@ fn spares(core: &Core, families: &mut Families<'_>) -> fmt::Result {
         let state = core.state.read();
         let (agents, lost) = (core.running_agents(&state), core.control.read(|it| it.lost_servers(clock::now())));
         stranded = lost.map_or(0, |it| it.stranded(&state, &agents));
-        let withheld = core.control.read(|control| control.withheld_replacements().clone());
+        let withheld = core.control.read(|control| control.delayed_replacements(&state));
         (uncovered, covered) =
             fleet(&state, &agents).coverage(&withheld).map_or((0, 0), |it| (it.uncovered.len(), it.losses_covered));
     }

@@ -1,15 +1,17 @@
 //! Combines the directors' answers with this director's own view of the cluster.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use twinrail_control::fleet;
 use twinrail_failover::spares::is_protected;
-use twinrail_proto::domain::{Name, ResourceKey, ResourceKind, Severity, UplinkState, Vnic};
+use twinrail_proto::domain::{BindingPhase, Name, Profile, ResourceKey, ResourceKind, Severity, UplinkState, Vnic};
 use twinrail_proto::grpc::convert::{resource_name, write_move_problem};
 use twinrail_proto::grpc::v1::{Reason, Security};
 use twinrail_raft_store::state::State;
 
 use super::reports::Answer;
+use crate::clock;
 use crate::director::calls::cluster::Cluster;
 use crate::director::core::Core;
 use crate::director::network::{VlanFault, needed_mtus, vlan_faults};
@@ -38,7 +40,10 @@ pub fn observe(cluster: &Cluster, answers: BTreeMap<Name, Answer>) -> Observed {
     for director in &status.directors {
         observed.directors.insert(director.name.clone(), director_view(core, director, observed.no_quorum.is_none()));
     }
-    for (name, Answer { servers, sessions, problems, .. }) in answers {
+    for (name, Answer { servers, sessions, graces, problems, .. }) in answers {
+        for (profile, left) in graces {
+            observed.graces.entry(profile).or_default().insert(name.clone(), left);
+        }
         observed.servers.extend(servers);
         observed.sessions.extend(sessions);
         observed.directors.entry(name).and_modify(|director| director.problems.extend(problems));
@@ -48,6 +53,7 @@ pub fn observe(cluster: &Cluster, answers: BTreeMap<Name, Answer>) -> Observed {
     let unattached = state.servers().keys().filter(|name| !observed.servers.contains_key(*name) && core.hears(name));
     observed.unattached = unattached.cloned().collect();
     observed.lan_faults = lan_faults(core, &state, &status);
+    observed.awaited_graces = awaited_graces(core, &state);
     observed.uncovered = uncovered(cluster, &state);
     observed
 }
@@ -60,11 +66,14 @@ fn no_quorum(core: &Core, status: &ClusterStatus) -> Option<Cause> {
         return Some(Cause::new(reason.unwrap_or(Reason::NotBootstrapped), text));
     }
     let has_quorum = status.leader.is_some() && core.control.lease_left().is_some();
-    (!has_quorum).then(|| {
-        let text =
-            format!("director {own} has no quorum. Unless the other directors have one, all vNICs and disks stop");
-        Cause::new(Reason::NoQuorum, text)
-    })
+    (!has_quorum).then(|| Cause::new(Reason::NoQuorum, format!("director {own} has no quorum")))
+}
+
+fn awaited_graces(core: &Core, state: &State) -> BTreeMap<Name, BTreeMap<Name, Duration>> {
+    let is_releasing = |profile: &Profile| profile.binding.as_ref().is_some_and(|it| it.phase != BindingPhase::Active);
+    let releasing = state.profiles().iter().filter(|(_, profile)| is_releasing(&profile.value));
+    let awaited = |name: &Name| core.control.read(|control| control.awaited_graces(name, clock::now()));
+    releasing.map(|(name, _)| (name.clone(), awaited(name))).collect()
 }
 
 fn open_access(director: &DirectorStatus) -> Option<Severity> {
@@ -180,7 +189,7 @@ fn uncovered(cluster: &Cluster, state: &State) -> BTreeMap<Name, Cause> {
         return BTreeMap::new();
     }
     let agents = cluster.running_agents(state);
-    let coverage = fleet(state, &agents).coverage(&cluster.withheld_replacements());
+    let coverage = fleet(state, &agents).coverage(&cluster.withheld_replacements(state));
     let uncovered = coverage.into_iter().flat_map(|coverage| coverage.uncovered);
     uncovered.map(|(profile, problem)| (profile.name.clone(), write_move_problem(&problem).into())).collect()
 }

@@ -21,7 +21,9 @@ impl Cluster {
 
     pub fn outage_of(&self, profile: &Name) -> Option<Problem> {
         let snapshot = self.core().monitor.snapshot();
-        snapshot.problems.outages().find(|problem| problem.profiles.contains(profile)).map(brief)
+        let outages = snapshot.problems.outages().filter(|problem| problem.profiles.contains(profile));
+        // A silent server explains an outage, but only the wait says why a move does not end it.
+        outages.min_by_key(|problem| reason(&problem.key) != Reason::WaitingForGrace).map(brief)
     }
 
     /// Set while this director cannot know that any adapter is served. It ends with the first lease, before the

@@ -38,6 +38,8 @@ pub struct Question {
 pub struct Answer {
     pub servers: BTreeMap<Name, ServerReport>,
     pub sessions: BTreeMap<AdapterId, Session>,
+    /// The remaining grace of each profile for which the director has a server lease.
+    pub graces: BTreeMap<Name, Duration>,
     /// Problems of the director that its peers do not learn otherwise.
     pub problems: Vec<Cause>,
     /// The version of the list that the director has now.
@@ -75,8 +77,10 @@ pub fn answer(cluster: &Cluster, servers: &BTreeSet<Name>) -> Answer {
         |cause: &Cause| matches!(cause.reason(), Reason::TimingOverridden | Reason::OldNameInConfiguration);
     let settings = cluster.own_problems().into_iter().map(Cause::from).filter(is_setting);
     let webhook = core.monitor.webhook_error.lock().clone().map(|text| Cause::new(Reason::WebhookFailed, text));
+    let graces = cluster.graces_left(&cluster.local_state());
     Answer {
         servers: server_reports(cluster, servers),
+        graces,
         sessions: sessions(core),
         problems: settings.chain(webhook).collect(),
         version: core.monitor.snapshot().version,
@@ -115,8 +119,11 @@ fn profile_report(cluster: &Cluster, state: &State, found: &Versioned<Profile>, 
     let profile = &found.value;
     let mut report = ProfileReport { revision: found.modified, ..ProfileReport::default() };
     for adapter in profile.adapters() {
-        let has_home =
-            adapter.home.director.as_ref().is_some_and(|home| !cluster.is_no_home(home, &network_of(&adapter)));
+        let home = adapter.home.director.as_ref();
+        let stand_in = cluster.director_in_use(server, adapter.id).filter(|director| Some(director) != home);
+        let director = stand_in.as_ref().filter(|_| !cluster.has_quorum_lease()).or(home);
+        let has_home = director.is_some_and(|director| !cluster.is_no_home(director, &network_of(&adapter)));
+        report.stand_ins.extend(stand_in.map(|director| (adapter.id, director)));
         let fault = cluster.device_fault(server, adapter.id, has_home);
         report.faults.extend(fault.map(|(_, problem)| (adapter.id, problem.into())));
     }

@@ -37,7 +37,10 @@ pub async fn follow_tasks(core: SharedCore) {
         let mut results = Vec::new();
         for (id, progress) in cluster.task_progress(|id| now.since(since(id))).await {
             match progress {
-                Progress::Unfinished(_, cause) => waiting.extend(cause.map(|_| (id, since(id)))),
+                Progress::Unfinished(_, cause) => {
+                    let on_target = cause.filter(|cause| cause.reason() != Reason::WaitingForGrace);
+                    waiting.extend(on_target.map(|_| (id, since(id))));
+                }
                 Progress::Succeeded => results.push((id, None)),
                 Progress::Failed(cause) => results.push((id, Some(cause.into()))),
             }
@@ -90,6 +93,10 @@ impl Cluster {
 
     /// Replaces a symptom by its cause from the list of problems, such as the array's reason for refusing a login.
     fn explained(&self, profile: &Name, mut progress: Progress) -> Progress {
+        if let Progress::Unfinished(_, cause @ None) = &mut progress {
+            *cause =
+                self.outage_of(profile).filter(|outage| outage.reason() == Reason::WaitingForGrace).map(Cause::from);
+        }
         if let Progress::Unfinished(_, Some(cause)) | Progress::Failed(cause) = &mut progress
             && matches!(cause.reason(), Reason::HomeNotReady | Reason::NoHome | Reason::AgentNotAttached)
             && let Some(outage) = self.outage_of(profile).filter(|outage| outage.reason() != Reason::ProfileUnavailable)

@@ -17,6 +17,7 @@ pub(crate) async fn run(core: SharedCore, job: Job) {
         Job::HandOver(successor) => _ = core.hand_over(&successor).await,
         Job::ReplaceServers(lost) => spares::replace(&core, &lost).await,
         Job::Recover(due) => recovery::recover(&core, &due).await,
+        Job::SettleGraces(operation) => _ = core.propose(core.own_command(*operation)).await,
         Job::EndReleases(complete) => end_releases(&core, complete).await,
     }
     core.control.send(Event::JobDone(left)).await;

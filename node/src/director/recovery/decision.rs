@@ -179,6 +179,7 @@ mod tests {
                     if_unset: false,
                     before: None,
                     server_lost_after_ms: None,
+                    quorum_grace: None,
                 },
             ),
         ] {

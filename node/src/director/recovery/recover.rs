@@ -61,6 +61,12 @@ pub enum RecoverError {
          restore the backup anyway, stop all directors first"
     )]
     Running(String),
+    #[error(
+        "nothing was changed: a quorum grace is set, so these directors may still be serving profiles, even if they are \
+         unreachable: {0}. Make sure that each is powered off, or was restarted since it last had a quorum, and then \
+         pass --confirm-off"
+    )]
+    Unconfirmed(String),
     #[error("nothing was changed: cannot ask for confirmation without a terminal; pass --yes")]
     NobodyToAsk,
     #[error("nothing was changed")]
@@ -80,13 +86,18 @@ pub enum RecoverError {
 }
 
 /// Makes the local director the only voter of its store and reports the next steps.
-pub fn recover(mut config: DirectorConfig, consent: Consent) -> LocalBoxFuture<'static, Result<Report, RecoverError>> {
+pub fn recover(
+    mut config: DirectorConfig,
+    consent: Consent,
+    confirm_off: bool,
+) -> LocalBoxFuture<'static, Result<Report, RecoverError>> {
     Box::pin(async move {
         let known = known_directors(&config.data_dir)?;
         config.follow_names(known.all.iter());
         let own = config.own().expect("the configuration was checked").id;
         let votes = usize::from(known.voters.contains(&own));
         refuse_where_enough_are_left(&config, &read_keys(&config)?.dial(), &known, votes).await?;
+        check_confirmed_off(&known, confirm_off)?;
         let what = format!("the state in {}", config.data_dir.display());
         let mut fields = common_fields(&config, &known.all, consent);
         if !agreed(&config, &what, &known.all, consent)? {
@@ -114,6 +125,7 @@ pub fn restore(
     file: &Path,
     ca: CaFile,
     consent: Consent,
+    confirm_off: bool,
 ) -> LocalBoxFuture<'_, Result<Report, RecoverError>> {
     Box::pin(async move {
         let name = || file.display().to_string();
@@ -128,7 +140,8 @@ pub fn restore(
         let store_id = all.iter().find(|it| it.id.0 == own.id).and_then(|it| it.store_id.clone());
         let store_id = store_id.unwrap_or_else(|| uuid::Uuid::new_v4().to_string());
         let identity = Identity { cluster: config.cluster.clone(), director: DirectorId(own.id), store_id };
-        let known = Known { voters: all.iter().map(|it| it.id.0).collect(), all };
+        let with_grace = backup.others_with_grace(&identity);
+        let known = Known { voters: all.iter().map(|it| it.id.0).collect(), all, with_grace };
         let beside = Some(file).filter(|it| !is_stream(it));
         let authority = config.mode().has_keys().then(|| Place::of(&ca, beside)?.read()).transpose()?;
         let security = security_with(&config, authority)?;
@@ -137,6 +150,7 @@ pub fn restore(
             return Err(RecoverError::Running(running));
         }
         backup.fits(&config.data_dir, &identity).map_err(unusable)?;
+        check_confirmed_off(&known, confirm_off)?;
         let made = humantime::format_rfc3339_seconds(std::time::UNIX_EPOCH + Duration::from_millis(backup.last_at()));
         let what = format!("the backup in {} (last changed {made})", name());
         let mut fields = common_fields(&config, &known.all, consent);
@@ -165,6 +179,14 @@ pub fn restore(
         );
         Ok(Report::new(text, fields))
     })
+}
+
+/// The new cluster may not know what the others are serving, so it cannot wait for their graces.
+fn check_confirmed_off(known: &Known, confirm_off: bool) -> Result<(), RecoverError> {
+    if confirm_off || known.with_grace.is_empty() {
+        return Ok(());
+    }
+    Err(RecoverError::Unconfirmed(known.with_grace.iter().map(Name::as_str).collect::<Vec<_>>().join(", ")))
 }
 
 fn common_fields(config: &DirectorConfig, known: &[Director], consent: Consent) -> Value {

@@ -12,6 +12,7 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status, Streaming};
 use twinrail_control::recovery::Observations;
 use twinrail_control::{AgentEvent, Event};
+use twinrail_failover::grace::Boot;
 use twinrail_proto::domain::{KeyId, Name, RailAddresses, Revision};
 use twinrail_proto::grpc::convert::timestamp;
 use twinrail_proto::grpc::internal::v1::agent_message::Message;
@@ -33,6 +34,7 @@ use crate::director::calls::cluster::Cluster;
 use crate::director::calls::message::CallError;
 use crate::director::control::convert::server_paths;
 use crate::director::core::{Core, SharedCore};
+use crate::director::serving::grace::read_consent;
 
 /// Assignments that wait for a slow agent; each is whole, so older ones are worth nothing.
 const OUTGOING: usize = 4;
@@ -181,12 +183,14 @@ impl AgentService for AgentEndpoint {
         self.core.agents.on_version(&server, session, &attach.version);
         self.core.agents.on_defined(&server, session, &attach.applications);
         tracing::info!(%server, session, "an agent attached");
+        let boot = Some(attach.boot).filter(|boot| *boot != 0).map(Boot);
         let core = self.core.clone();
         let certified = core.security.keys.clone().zip(caller.certified());
         let renewal = certified.map(|(keys, it)| Renewal::new(keys, machine.called.clone(), it.certificate.clone()));
         // In a task, because a call can be dropped at any await, and a session must end.
         tokio::spawn(async move {
             core.control.send(Event::Agent { server: server.clone(), session, event: AgentEvent::Attached }).await;
+            core.control.send(Event::Booted { server: server.clone(), session, boot }).await;
             let cluster = Cluster::new(core.clone());
             let claims_changed = Notify::new();
             let replies = sender.clone();
@@ -235,6 +239,7 @@ async fn push(
                 && last.directors == message.directors
                 && last.timing == message.timing
                 && last.qos == message.qos
+                && last.has_quorum_lease == message.has_quorum_lease
         });
         if !(same && message.certificate.is_empty()) && sender.send(Ok(message.clone())).await.is_err() {
             return;
@@ -288,6 +293,10 @@ async fn listen(
                     // If the queue is full, the agent's next request replaces this one.
                     _ = replies.try_send(Ok(DirectorMessage { permit: Some(permit), ..DirectorMessage::default() }));
                 }
+            }
+            Message::ServerLease(grant) => {
+                let consent = read_consent(grant);
+                core.control.send(Event::Consented { server: server.clone(), session, consent }).await;
             }
             Message::Inspected(result) => core.agents.on_inspected(server, session, result),
             Message::Attach(_) => break,

@@ -88,6 +88,14 @@ impl AgentHub {
         }
     }
 
+    /// Drops the message if the agent is not attached, or has not read the previous ones.
+    pub fn try_send(&self, server: &Name, message: DirectorMessage) {
+        let sender = self.agents.lock().get(server).and_then(|agent| agent.outgoing.as_ref()?.upgrade());
+        if let Some(sender) = sender {
+            _ = sender.try_send(Ok(message));
+        }
+    }
+
     pub fn attached(&self, server: &Name) -> bool {
         self.agents.lock().contains_key(server)
     }

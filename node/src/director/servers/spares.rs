@@ -20,8 +20,8 @@ impl Core {
 }
 
 impl Cluster {
-    pub fn withheld_replacements(&self) -> BTreeMap<Name, Wait> {
-        self.core().control.read(|control| control.withheld_replacements().clone())
+    pub fn withheld_replacements(&self, state: &State) -> BTreeMap<Name, Wait> {
+        self.core().control.read(|control| control.delayed_replacements(state))
     }
 
     pub fn running_agents(&self, state: &State) -> Agents {

@@ -14,6 +14,9 @@ pub trait FramePath: Send + Sync + 'static {
     /// What the table says may be carried until then.
     fn extend_lease(&self, grant: Grant);
 
+    /// The same for a server lease, which covers only these vNICs.
+    fn extend_server_lease(&self, _grant: Grant, _vnics: &[AdapterId]) {}
+
     /// How fast it says hello and judges others from now on.
     fn set_tempo(&self, tempo: Tempo);
 
@@ -50,6 +53,10 @@ impl FramePath for DirectorDatapath {
 
     fn extend_lease(&self, grant: Grant) {
         Self::extend_lease(self, grant);
+    }
+
+    fn extend_server_lease(&self, grant: Grant, vnics: &[AdapterId]) {
+        Self::extend_server_lease(self, grant, vnics);
     }
 
     fn set_tempo(&self, tempo: Tempo) {

@@ -24,7 +24,8 @@ pub(crate) async fn publish(core: SharedCore, mut tables: watch::Receiver<u64>) 
         core.control.send(Event::Published(carried)).await;
         // Agents hear of the vNICs first: on a busy machine the thread of the vHBAs takes this one's place for a while.
         tokio::task::yield_now().await;
-        core.vhbas.publish(number, &core.state, &renew, |adapter| core.frames.qos_class(adapter).priority);
+        let stand_ins = core.control.read(|control| control.stand_ins().clone());
+        core.vhbas.publish(number, &core.state, &stand_ins, &renew, |adapter| core.frames.qos_class(adapter).priority);
         tracing::debug!(number, took = ?started.elapsed(), "tables published");
     }
 }

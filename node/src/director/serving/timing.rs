@@ -37,6 +37,7 @@ pub(crate) async fn store_timing(core: SharedCore) {
                 if_unset: true,
                 before: None,
                 server_lost_after_ms: None,
+                quorum_grace: None,
             })
             .await;
         }

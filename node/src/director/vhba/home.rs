@@ -11,13 +11,15 @@
 //! Each login is a target of its own, with an instance of its own: the agent that attaches to it replays by itself. So the
 //! replay of the takeover is over as soon as it begins.
 
+mod facts;
+
 use std::collections::{BTreeSet, VecDeque};
 use std::time::Duration;
 
 use twinrail_datapath::{Clock, Nanos};
 use twinrail_failover::Moment;
 use twinrail_failover::takeover::{
-    Assignment, Effect, Event, FencedBy, Heard, Identity, LoginNumber, LoginRefusal, Phase, Report, ResetAnswer,
+    Assignment, Effect, Event, FencedBy, Heard, Identity, LoginNumber, LoginRefusal, Phase, Report, ResetAnswer, Stay,
     Takeover,
 };
 use twinrail_proto::domain::{AdapterId, Epoch, Name};
@@ -25,13 +27,14 @@ use twinrail_proto::rail::ClusterTag;
 use twinrail_proto::rail::command::{Credits, RefusalCause};
 use twinrail_storage::commands::Target;
 use twinrail_storage::commands::target::{Counters, News, TargetConfig, is_shown};
-use twinrail_storage::commands::tcp::TcpTargets;
-use twinrail_storage::san::{Identity as SanIdentity, SessionEnd, SessionId};
+use twinrail_storage::commands::tcp::{Attaching, TcpTargets};
+use twinrail_storage::san::{Identity as SanIdentity, STILL_RUNNING, SessionEnd, SessionId};
 use twinrail_storage::scsi::Lun as ScsiLun;
 
 use super::convert::{own, reset_answer, scsi};
 use super::table::{HomedVhba, Port};
 use crate::telemetry::error_text;
+pub use facts::{Admission, Facts};
 
 /// What all homes of a director use.
 pub struct Place {
@@ -51,8 +54,11 @@ pub struct Home {
     takeover: Takeover,
     wanted: HomedVhba,
     lease: bool,
-    /// When this director became the home.
+    /// When this director became the home or, with a grace, when the server's stay here began.
     since: Nanos,
+    stay: Option<Stay>,
+    /// A login has succeeded in this stay, so it has ended the session of any previous director.
+    has_replaced: bool,
     /// The takeover knows the present assignment.
     assigned: bool,
     /// Commands may have gone out by another port or as another WWPN, of which a login here says nothing.
@@ -80,35 +86,6 @@ struct Question {
     asked_at: Nanos,
 }
 
-/// Commands pass since the fence of this epoch was over.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Admission {
-    pub epoch: Epoch,
-    /// What the fence before it took.
-    pub phases: Vec<(Phase, Duration)>,
-}
-
-/// A vHBA as its home has it.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Facts {
-    pub epoch: Epoch,
-    pub phase: &'static str,
-    /// Since when it is in this phase.
-    pub phase_since: Nanos,
-    pub problem: String,
-    pub luns: BTreeSet<ScsiLun>,
-    pub counters: Counters,
-    pub logins: u64,
-    pub sessions_lost: u64,
-    pub held: u64,
-    /// Commands and task management functions that the SAN has not answered yet.
-    pub in_flight: u64,
-    pub target: String,
-    pub phases: Vec<(Phase, Duration)>,
-    pub admitted: bool,
-    pub server_connected: bool,
-}
-
 impl Home {
     pub fn new(adapter: AdapterId, wanted: HomedVhba, lease: bool, place: &mut Place) -> Self {
         let mut home = Self {
@@ -117,6 +94,8 @@ impl Home {
             wanted,
             lease: false,
             since: place.clock.now(),
+            stay: None,
+            has_replaced: false,
             assigned: false,
             port_changed: false,
             login: LoginNumber(0),
@@ -136,6 +115,10 @@ impl Home {
         home
     }
 
+    pub fn wanted(&self) -> &HomedVhba {
+        &self.wanted
+    }
+
     /// Whether the table says the same as before.
     pub fn has(&self, wanted: &HomedVhba) -> bool {
         self.wanted.is(wanted)
@@ -149,8 +132,11 @@ impl Home {
         let (port, former_port) = (now.port.generation(), before.port.generation());
         let other_nexus = port != former_port || before.wwpn != now.wwpn;
         let kept_after_all = same_epoch && before.letting_go && !now.letting_go;
-        self.since = if same_epoch { self.since } else { place.clock.now() };
-        let news = !same_epoch || other_nexus || before.letting_go != now.letting_go || port.is_none();
+        if !same_epoch {
+            (self.since, self.stay) = (place.clock.now(), None);
+        }
+        let has_new_grace = now.follows_server && !before.follows_server;
+        let news = !same_epoch || other_nexus || before.letting_go != now.letting_go || port.is_none() || has_new_grace;
         self.port_changed |= other_nexus && former_port.is_some();
         if self.assigned && (other_nexus || kept_after_all) {
             self.begin_again(place);
@@ -176,6 +162,19 @@ impl Home {
         if let Some(Question { number, .. }) = self.question.take_if(|it| it.asked_at < asked_at) {
             self.tell(Event::Confirmed { number }, place);
         }
+    }
+
+    /// Returns whether the request can have begun a login.
+    pub fn on_attaching(&mut self, request: &Attaching, place: &mut Place) -> bool {
+        if request.epoch != self.wanted.epoch || request.server != self.wanted.server {
+            return false;
+        }
+        let stay = Stay(request.incarnation.get());
+        if self.stay.replace(stay) != Some(stay) && self.wanted.follows_server {
+            (self.since, self.has_replaced) = (place.clock.now(), false);
+        }
+        self.tell(Event::Attaching(stay), place);
+        self.wanted.follows_server
     }
 
     /// Since when a quorum round is waited for, if one is.
@@ -210,38 +209,15 @@ impl Home {
         self.admission.as_ref()
     }
 
-    pub fn facts(&self, place: &Place) -> Facts {
-        let now = place.clock.now();
-        let target = place.targets.look_at(self.adapter);
-        let held = target.as_ref().map_or(0, |it| it.held().0 as u64);
-        let in_flight = target.as_ref().map_or(0, |target| target.in_flight() as u64);
-        let server_connected = target.as_ref().is_some_and(|it| it.link().is_some());
-        let counters = target.map_or(self.counted, |target| self.counted + target.counters());
-        let status = self.wanted.port.status(self.wanted.wwpn);
-        Facts {
-            epoch: self.wanted.epoch,
-            phase: self.phase.0,
-            phase_since: self.phase.1,
-            problem: status.problem.unwrap_or_else(|| self.problem.clone()),
-            luns: self.luns.clone(),
-            counters,
-            logins: self.logins,
-            sessions_lost: self.sessions_lost,
-            held,
-            in_flight,
-            target: status.description,
-            phases: self.phases(now),
-            admitted: self.admission.is_some(),
-            server_connected,
-        }
-    }
-
     /// Tells the takeover what the table wants.
     fn follow(&mut self, place: &mut Place) {
         let HomedVhba { epoch, wwpn, fenced_by, letting_go, .. } = self.wanted;
         if let Port::Unusable { problem } = &self.wanted.port {
             self.problem = problem.clone();
             return self.set_phase(place);
+        }
+        if self.wanted.follows_server {
+            self.tell(Event::FollowServer, place);
         }
         if letting_go {
             return self.tell(Event::LetGo(epoch), place);
@@ -356,7 +332,8 @@ impl Home {
         let Port::Usable { san, .. } = &self.wanted.port else { return Some(self.said(Heard::Lost)) };
         let wwpn = identity.wwpn;
         let identity = SanIdentity { wwpn, session: SessionId(identity.session) };
-        let session = match san.log_in(identity, self.since, place.clock.now()) {
+        let since = if self.wanted.is_stand_in && !self.has_replaced { STILL_RUNNING } else { self.since };
+        let session = match san.log_in(identity, since, place.clock.now()) {
             Ok(session) => session,
             Err(end) => return Some(self.ended(end)),
         };
@@ -426,6 +403,7 @@ impl Home {
         match news {
             News::LoggedIn => {
                 self.logged_in = true;
+                self.has_replaced = true;
                 self.logins += 1;
                 self.problem.clear();
                 self.last_end.clear();

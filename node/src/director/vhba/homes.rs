@@ -47,11 +47,6 @@ impl Homes {
         }
     }
 
-    pub fn change_all(&mut self, mut act: impl FnMut(&mut Home)) {
-        let all: Vec<AdapterId> = self.all.keys().copied().collect();
-        all.into_iter().for_each(|it| self.change(it, &mut act));
-    }
-
     /// Those that something happened to since this was asked last; some of them may be gone.
     pub fn take_changed(&mut self) -> BTreeSet<AdapterId> {
         std::mem::take(&mut self.changed)

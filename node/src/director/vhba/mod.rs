@@ -12,6 +12,7 @@
 mod convert;
 mod home;
 mod homes;
+mod leases;
 mod npiv;
 mod sans;
 mod service;
@@ -27,12 +28,14 @@ use std::thread::JoinHandle;
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use twinrail_control::StandIns;
 use twinrail_datapath::auth::Keyring;
 use twinrail_datapath::{Bell, Clock, Grant, Nanos, Priority, Waiter};
 use twinrail_failover::lease::grantor_wait;
-use twinrail_proto::domain::{AdapterId, Name, RailAddresses, San};
+use twinrail_proto::domain::{AdapterId, Epoch, Name, RailAddresses, San};
 use twinrail_proto::rail::ClusterTag;
 use twinrail_proto::rail::command::COMMAND_PORT;
+use twinrail_raft_store::state::State;
 use twinrail_raft_store::store::StateView;
 use twinrail_storage::commands::rdma::DataPorts;
 use twinrail_storage::commands::tcp::{Listening, Refusals, TcpTargets};
@@ -47,7 +50,7 @@ pub use shared_status::{Admitted, SharedStatus};
 use home::Place;
 use sans::Sans;
 use spread::Spread;
-use table::{node_names, sans_in_use, vhba_table};
+use table::{Own, node_names, sans_in_use, vhba_table};
 use thread::Worker;
 
 /// The handle of the vHBA threads. Dropping it stops them and cuts their sessions.
@@ -134,16 +137,26 @@ impl Vhbas {
     }
 
     /// Gives the thread what the state says. The numbers of the tables must grow.
-    pub fn publish(&self, number: u64, state: &StateView, renew: &Renew, priority: impl Fn(AdapterId) -> u32) {
+    pub fn publish(
+        &self,
+        number: u64,
+        state: &StateView,
+        stand_ins: &StandIns,
+        renew: &Renew,
+        priority: impl Fn(AdapterId) -> u32,
+    ) {
         let mut table = {
             let state = state.read();
-            let names = sans_in_use(&state, &self.own);
+            let own = Own { name: &self.own, stand_ins };
+            let names = sans_in_use(&state, own);
             let sans: Vec<&San> = names.iter().filter_map(|it| Some(&state.sans().get(it)?.value)).collect();
             let ports = self.sans.ports(&sans, &self.own, renew);
-            self.sans.npiv.iter().for_each(|it| it.set_node_names(node_names(&state, &self.own)));
+            self.sans.npiv.iter().for_each(|it| it.set_node_names(node_names(&state, own)));
             self.spread.lock().forget_deleted(|it| state.adapter(it).is_some());
-            vhba_table(&state, &ports, &self.own)
+            vhba_table(&state, &ports, own)
         };
+        let stand_ins = table.vhbas.values().filter(|vhba| vhba.is_stand_in).map(|vhba| vhba.wwpn).collect();
+        self.sans.npiv.iter().for_each(|npiv| npiv.set_stand_ins(&stand_ins));
         table.priorities = table.vhbas.keys().map(|&it| (it, priority(it))).collect();
         table.threads = self.spread.lock().assign(table.vhbas.keys().copied(), self.threads.len().max(1));
         self.shared.publish(number, table);
@@ -155,6 +168,16 @@ impl Vhbas {
     pub fn extend_lease(&self, grant: Grant) {
         self.sans.npiv.iter().for_each(|it| it.extend_lease(grant.until));
         self.shared.grant(grant);
+    }
+
+    pub fn extend_server_lease(&self, grant: Grant, vhbas: &[(AdapterId, Epoch)], state: &State) {
+        for &(adapter, epoch) in vhbas {
+            let vhba = state.adapter(adapter).and_then(|(profile, found)| profile.vhbas.get(found.name));
+            if let Some((npiv, vhba)) = self.sans.npiv.as_ref().zip(vhba) {
+                npiv.extend_server_lease(vhba.wwpn, grant.until);
+            }
+            self.shared.grant_server_lease(adapter, epoch, grant);
+        }
     }
 
     /// Closes retired SANs in the background, once no current or future table refers to them.

@@ -8,7 +8,7 @@ use parking_lot::Mutex;
 use tokio::sync::{Notify, watch};
 use twinrail_datapath::{Bell, Grant, Nanos, monotonic_ns};
 use twinrail_failover::Moment;
-use twinrail_proto::domain::{AdapterId, UnixMillis};
+use twinrail_proto::domain::{AdapterId, Epoch, UnixMillis};
 use twinrail_storage::commands::target::Counters;
 
 use super::home::{Admission, Facts};
@@ -20,6 +20,7 @@ use crate::director::core::unix_millis;
 pub struct Orders {
     pub table: Option<(u64, VhbaTable)>,
     pub grant: Option<Grant>,
+    pub server_leases: BTreeMap<AdapterId, (Epoch, Grant)>,
     pub rescans: BTreeSet<AdapterId>,
     pub longest_pause: Option<Nanos>,
 }
@@ -141,6 +142,11 @@ impl SharedStatus {
             let (asked_at, until) = (asked_at.max(grant.asked_at), until.max(grant.until));
             orders.grant = Some(Grant { asked_at, until });
         });
+    }
+
+    /// One vHBA may be served in this epoch until then. A server answers requests in their order.
+    pub fn grant_server_lease(&self, adapter: AdapterId, epoch: Epoch, grant: Grant) {
+        self.order_all(|orders| _ = orders.server_leases.insert(adapter, (epoch, grant)));
     }
 
     /// See [`Tempo::longest_pause`](twinrail_datapath::Tempo::longest_pause).

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::sync::Arc;
 
+use twinrail_control::StandIns;
 use twinrail_failover::takeover::FencedBy;
 use twinrail_proto::domain::{
     AdapterId, Epoch, Name, Profile, San as SanSettings, SanFence, SanKind, TrafficState, Wwn,
@@ -43,7 +44,7 @@ impl VhbaTable {
     }
 }
 
-/// A vHBA of which this director is the home.
+/// A vHBA of which this director is the home or the stand-in.
 #[derive(Clone)]
 pub struct HomedVhba {
     pub epoch: Epoch,
@@ -57,6 +58,10 @@ pub struct HomedVhba {
     pub letting_go: bool,
     /// Numbers of the LUNs that the server gets; empty: all.
     pub mask: BTreeSet<u16>,
+    /// Some director may have a quorum grace for it: see [`Event::FollowServer`](twinrail_failover::takeover::Event::FollowServer).
+    pub follows_server: bool,
+    /// Another director is the committed home, so only a server lease covers it.
+    pub is_stand_in: bool,
 }
 
 impl HomedVhba {
@@ -67,6 +72,8 @@ impl HomedVhba {
             && all(self) == all(other)
             && self.server == other.server
             && self.mask == other.mask
+            && self.follows_server == other.follows_server
+            && self.is_stand_in == other.is_stand_in
     }
 }
 
@@ -100,16 +107,23 @@ impl Port {
     }
 }
 
-/// The SANs of the vHBAs whose home is `own`.
-pub fn sans_in_use(state: &State, own: &Name) -> Vec<Name> {
+/// Selects the vHBAs that a director serves.
+#[derive(Clone, Copy)]
+pub struct Own<'a> {
+    pub name: &'a Name,
+    pub stand_ins: &'a StandIns,
+}
+
+/// The SANs of the vHBAs that `own` serves.
+pub fn sans_in_use(state: &State, own: Own<'_>) -> Vec<Name> {
     let mut sans: Vec<Name> = homed(state, own).map(|it| it.vhba.san.clone()).collect();
     sans.sort_unstable();
     sans.dedup();
     sans
 }
 
-/// The WWNN for each WWPN whose home is `own`.
-pub fn node_names(state: &State, own: &Name) -> BTreeMap<Wwn, Wwn> {
+/// The WWNN for each WWPN that `own` serves.
+pub fn node_names(state: &State, own: Own<'_>) -> BTreeMap<Wwn, Wwn> {
     homed(state, own).map(|it| (it.vhba.wwpn, it.vhba.wwnn)).collect()
 }
 
@@ -117,11 +131,12 @@ pub fn node_names(state: &State, own: &Name) -> BTreeMap<Wwn, Wwn> {
 const FIRST: Epoch = Epoch(1);
 
 /// The table of the director `own`, which has these ports.
-pub fn vhba_table(state: &State, ports: &BTreeMap<Name, Port>, own: &Name) -> VhbaTable {
+pub fn vhba_table(state: &State, ports: &BTreeMap<Name, Port>, own: Own<'_>) -> VhbaTable {
     let mut homed: Vec<Homed<'_>> = homed(state, own).collect();
     homed.sort_unstable_by_key(|it| it.vhba.id);
     let credits = share(homed.len());
-    let vhbas = homed.into_iter().enumerate().map(|(place, Homed { server, letting_go, vhba })| {
+    let own = own.name;
+    let vhbas = homed.into_iter().enumerate().map(|(place, Homed { profile, server, letting_go, vhba })| {
         let unknown = || Port::Unusable { problem: format!("director {own} has no uplink to SAN {}", vhba.san) };
         let full = || Port::Unusable { problem: format!("director {own} has reached its limit of {MAX_VHBAS} vHBAs") };
         let port = ports.get(&vhba.san).cloned().unwrap_or_else(unknown);
@@ -137,6 +152,8 @@ pub fn vhba_table(state: &State, ports: &BTreeMap<Name, Port>, own: &Name) -> Vh
             credits,
             letting_go,
             mask: vhba.luns.mask.iter().map(|it| it.get()).collect(),
+            follows_server: !state.possible_grace(profile).is_none(),
+            is_stand_in: vhba.home.director.as_ref() != Some(own),
         };
         (vhba.id, homed)
     });
@@ -144,24 +161,27 @@ pub fn vhba_table(state: &State, ports: &BTreeMap<Name, Port>, own: &Name) -> Vh
 }
 
 struct Homed<'a> {
+    profile: &'a Profile,
     server: &'a Name,
     letting_go: bool,
     vhba: &'a twinrail_proto::domain::Vhba,
 }
 
-fn homed<'a>(state: &'a State, own: &'a Name) -> impl Iterator<Item = Homed<'a>> {
+fn homed<'a>(state: &'a State, own: Own<'a>) -> impl Iterator<Item = Homed<'a>> {
     state.profiles().values().flat_map(move |it| homed_of(&it.value, own))
 }
 
-fn homed_of<'a>(profile: &'a Profile, own: &'a Name) -> impl Iterator<Item = Homed<'a>> {
+fn homed_of<'a>(profile: &'a Profile, own: Own<'a>) -> impl Iterator<Item = Homed<'a>> {
     let bound = match profile.traffic_state() {
         TrafficState::Carry(server) => Some((server, false)),
         TrafficState::Hold(server) => Some((server, true)),
         TrafficState::Idle => None,
     };
     bound.into_iter().flat_map(move |(server, letting_go)| {
-        let homed = profile.vhbas.values().filter(move |it| it.home.director.as_ref() == Some(own));
-        homed.map(move |vhba| Homed { server, letting_go, vhba })
+        let homed = profile.vhbas.values().filter(move |vhba| {
+            vhba.home.director.as_ref() == Some(own.name) || own.stand_ins.get(&vhba.id) == Some(&vhba.home.epoch)
+        });
+        homed.map(move |vhba| Homed { profile, server, letting_go, vhba })
     })
 }
 

@@ -16,14 +16,15 @@
 use std::io;
 use std::sync::Arc;
 
-use twinrail_datapath::{Lease, Nanos, Pause, StallGuard, Waiter};
-use twinrail_proto::domain::AdapterId;
+use twinrail_datapath::{Grant, Nanos, Pause, StallGuard, Waiter};
+use twinrail_proto::domain::{AdapterId, Epoch};
 use twinrail_storage::batching::Batching;
 use twinrail_storage::commands::target::News;
 use twinrail_storage::polling::Polling;
 
 use super::home::{Home, Place};
 use super::homes::Homes;
+use super::leases::Leases;
 use super::shared_status::{Orders, SharedStatus};
 use super::table::VhbaTable;
 
@@ -38,9 +39,9 @@ pub struct Worker {
     thread: usize,
     place: Place,
     homes: Homes,
-    /// Whether there is a lease, as all homes were told. None: some were not.
-    told: Option<bool>,
-    lease: Lease,
+    /// Whether the thread may carry, and whether it has a quorum lease, as all homes were told. None: some were not.
+    told: Option<(bool, bool)>,
+    leases: Leases,
     guard: StallGuard,
     shared: Arc<SharedStatus>,
     news: Vec<(AdapterId, News)>,
@@ -69,7 +70,7 @@ impl Worker {
             place,
             homes: Homes::default(),
             told: None,
-            lease: Lease::default(),
+            leases: Leases::default(),
             shared,
             news: Vec::new(),
             more: false,
@@ -111,7 +112,7 @@ impl Worker {
     pub fn turn(&mut self) -> io::Result<()> {
         let now = self.place.clock.now();
         if let Some(away) = self.guard.begin(now) {
-            self.lease.stall(now);
+            self.leases.any.stall(now);
             tracing::warn!(
                 director = %self.place.director,
                 stopped_ms = away / 1_000_000,
@@ -133,7 +134,7 @@ impl Worker {
         if self.more {
             return now;
         }
-        let lease = Some(self.lease.until()).filter(|&it| it > now);
+        let lease = self.leases.next_deadline(now);
         let due = [self.homes.next_deadline(), self.place.targets.next_deadline(), lease].into_iter().flatten().min();
         due.unwrap_or(Nanos::MAX).min(now + self.longest_wait())
     }
@@ -145,25 +146,50 @@ impl Worker {
 
     fn right(&self) -> Right {
         let now = self.place.clock.now();
-        match self.lease.check(now) {
+        match self.leases.any.check(now) {
             Ok(()) => Right::Carry,
-            Err(Pause::Stalled) if now < self.lease.until() => Right::Wait,
+            Err(Pause::Stalled) if now < self.leases.any.until() => Right::Wait,
             Err(Pause::Stalled | Pause::NoLease) => Right::Lapsed,
         }
     }
 
     fn follow_lease(&mut self) -> Right {
         let right = self.right();
-        let live = right == Right::Carry;
-        if right != Right::Wait && self.told != Some(live) {
-            self.told = Some(live);
-            self.homes.change_all(|home| home.set_lease(live, &mut self.place));
+        if right == Right::Wait {
+            return right;
         }
+        let now = self.place.clock.now();
+        let mut changed = self.leases.expire(now);
+        let told = Some((right == Right::Carry, self.leases.has_quorum_lease(now)));
+        if std::mem::replace(&mut self.told, told) != told {
+            changed = self.homes.iter().map(|(adapter, _)| adapter).collect();
+        }
+        changed.into_iter().for_each(|adapter| self.tell_lease(adapter, right));
         right
     }
 
+    fn tell_lease(&mut self, adapter: AdapterId, right: Right) {
+        let now = self.place.clock.now();
+        self.homes.change(adapter, |home| {
+            let is_live = right == Right::Carry && self.leases.covers(adapter, home.wanted(), now);
+            home.set_lease(is_live, &mut self.place);
+        });
+    }
+
+    fn follow_server_lease(&mut self, adapter: AdapterId, epoch: Epoch, grant: Grant) {
+        self.leases.extend_server_lease(adapter, epoch, grant);
+        let right = self.follow_lease();
+        if right == Right::Wait {
+            // The lease was requested before a stall. The homes learn of it when the thread resumes.
+            self.told = None;
+        } else if self.homes.get(adapter).is_some_and(|home| home.wanted().epoch == epoch) {
+            self.tell_lease(adapter, right);
+            self.homes.change(adapter, |home| home.granted(grant.asked_at, &mut self.place));
+        }
+    }
+
     fn follow_orders(&mut self) {
-        let Orders { table, grant, rescans, longest_pause } = self.shared.take_orders(self.thread);
+        let Orders { table, grant, server_leases, rescans, longest_pause } = self.shared.take_orders(self.thread);
         if let Some(longest_pause) = longest_pause {
             self.place.longest_pause = longest_pause;
             self.guard.set_longest_pause(longest_pause);
@@ -173,11 +199,16 @@ impl Worker {
             self.shared.adopt(self.thread, number);
         }
         if let Some(grant) = grant {
-            self.lease.extend(grant);
+            self.leases.any.extend(grant);
             self.follow_lease();
             for adapter in self.homes.asked_before(grant.asked_at) {
-                self.homes.change(adapter, |home| home.granted(grant.asked_at, &mut self.place));
+                if self.homes.get(adapter).is_some_and(|home| !home.wanted().is_stand_in) {
+                    self.homes.change(adapter, |home| home.granted(grant.asked_at, &mut self.place));
+                }
             }
+        }
+        for (adapter, (epoch, grant)) in server_leases {
+            self.follow_server_lease(adapter, epoch, grant);
         }
         let now = self.place.clock.now();
         for adapter in rescans {
@@ -195,16 +226,17 @@ impl Worker {
         for home in self.homes.retain(&vhbas) {
             home.close(&mut self.place);
         }
-        let live = self.right() == Right::Carry;
+        let (may_carry, now) = (self.right() == Right::Carry, self.place.clock.now());
         for (adapter, wanted) in vhbas {
             match self.homes.get(adapter) {
-                Some(home) if home.has(&wanted) => {}
+                Some(home) if home.has(&wanted) => continue,
                 Some(_) => self.homes.change(adapter, |home| home.set(wanted, &mut self.place)),
                 None => {
+                    let live = may_carry && self.leases.covers(adapter, &wanted, now);
                     self.homes.insert(adapter, Home::new(adapter, wanted, live, &mut self.place));
-                    self.told = None;
                 }
             }
+            self.told = None;
         }
     }
 
@@ -215,9 +247,8 @@ impl Worker {
             self.homes.change(adapter, |home| home.tick(&mut self.place));
         }
         self.place.targets.turn(now, &mut self.news)?;
-        if self.news.is_empty() {
-            return Ok(false);
-        }
+        let attaching = self.place.targets.take_attaching();
+        let mut has_acted = !self.news.is_empty();
         let news = std::mem::take(&mut self.news).into_iter();
         let news: Vec<_> = news.map(|(adapter, it)| (adapter, self.homes.get(adapter).map(Home::login), it)).collect();
         for (adapter, session, news) in news {
@@ -226,7 +257,10 @@ impl Worker {
                 self.homes.change(adapter, |home| home.hear(news, &mut self.place));
             }
         }
-        Ok(true)
+        for request in attaching {
+            self.homes.change(request.adapter, |home| has_acted |= home.on_attaching(&request, &mut self.place));
+        }
+        Ok(has_acted)
     }
 
     fn show(&mut self) {

@@ -160,6 +160,11 @@ export const application: Field[] = [
     ],
     { none: "Default: stay" },
   ),
+  text("quorum_grace", "Quorum grace", {
+    notation: seconds,
+    placeholder: "Default",
+    hint: "How long traffic continues without a quorum, such as 7 d",
+  }),
   text("spare_labels", "Labels of the spare", { notation: keyValues, hint: "For example: rack=r1" }),
   text("apart", "Keep apart in group", { hint: "Profiles of a group belong on different servers." }),
   flag("spare_old_server", "Make the old server a spare", {

@@ -13,6 +13,7 @@ import { KINDS } from "../changes/kinds";
 import { addVhba, addVnic } from "../changes/operations";
 import { History } from "../charts/History";
 import { AdapterList } from "../fabric/ProfileCard";
+import { seconds } from "../forms/notations";
 import { mountText, onFailureText } from "../model/application";
 import { labels, rate, short, size, words } from "../model/format";
 import { adapterCondition, profileCondition, spareCondition } from "../model/health";
@@ -28,7 +29,7 @@ function ref(name?: string): ComponentChildren {
 }
 
 function applicationFacts(settings: Profile | Template): FactList {
-  const { service, mounts, onServerLoss, spareLabels, vm, apart, spareOldServer, maintenance } = settings;
+  const { service, mounts, onServerLoss, spareLabels, vm, apart, spareOldServer, maintenance, quorumGrace } = settings;
   return {
     "Used by": vm && "a virtual machine",
     Service: service,
@@ -37,6 +38,7 @@ function applicationFacts(settings: Profile | Template): FactList {
       .join(", "),
     "On failure": onFailureText(settings),
     "Server loss": onServerLoss === OnServerLoss.SPARE ? "moves to a spare" : "stays",
+    "Quorum grace": quorumGrace && seconds.format(`${quorumGrace.seconds}s`),
     "Spare labels": labels(spareLabels),
     "Apart group": apart,
     "Old server": spareOldServer && "becomes a spare after an automatic move",

@@ -150,7 +150,7 @@ export class Feed {
       this.report(
         "watch",
         content.case === "progress" && content.value.cutOff
-          ? "the director has no quorum, so it serves no adapters"
+          ? "the director has no quorum, so it serves only profiles with a quorum grace"
           : "",
       );
       if (events.some((it) => it.content.case === "failover")) this.dropOldFailovers();

@@ -50,7 +50,7 @@ export const seconds: Notation = {
     const units = { "": 1, s: 1, m: 60, min: 60, h: 3600, d: 86400 };
     return `${quantity(text, units, MAX_UINT32, "a duration, such as 30 s, 10 min or 1 h")}s`;
   },
-  format: (value) => exact(Number.parseInt(String(value), 10), { s: 1, min: 60, h: 3600 }),
+  format: (value) => exact(Number.parseInt(String(value), 10), { s: 1, min: 60, h: 3600, d: 86400 }),
 };
 
 function listOf(separator: RegExp, item?: Notation): Notation {

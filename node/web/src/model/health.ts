@@ -112,6 +112,7 @@ function absence(profile?: Profile): Condition | undefined {
 }
 
 function adapterState(adapter: Adapter): Condition {
+  if (noQuorum.value && adapter.device?.state === DeviceState.UP) return ["warn", "up, in grace"];
   if (statusOf(adapter.home?.director ?? "")?.alive === false) return ["bad", "home down"];
   return absence(get("profiles", profileOf(adapter.name))) ?? deviceCondition(adapter);
 }

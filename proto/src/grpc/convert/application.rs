@@ -6,7 +6,7 @@ use crate::domain::{
 };
 use crate::grpc::v1;
 
-use super::{Path, Problems, parse_name, read_map, reference, resource_name, timestamp};
+use super::{Path, Problems, parse_name, read_grace, read_map, reference, resource_name, timestamp, write_grace};
 
 /// A GPT has this many partition entries by default.
 const MAX_PARTITION: u8 = 128;
@@ -24,11 +24,12 @@ pub struct ApplicationFields {
     pub apart: String,
     pub spare_old_server: bool,
     pub maintenance: bool,
+    pub quorum_grace: Option<prost_types::Duration>,
 }
 
 pub fn write_application(application: &Application) -> ApplicationFields {
     let Application { mounts, service, on_server_loss, spare_labels, vm, recovery } = application;
-    let Recovery { on_failure, max_restarts, apart, spare_old_server, maintenance } = recovery;
+    let Recovery { on_failure, max_restarts, apart, spare_old_server, maintenance, quorum_grace } = recovery;
     let on_failure = match on_failure {
         OnFailure::Nothing => v1::OnFailure::Nothing,
         OnFailure::Restart => v1::OnFailure::Restart,
@@ -49,6 +50,7 @@ pub fn write_application(application: &Application) -> ApplicationFields {
         apart: apart.as_ref().map(Name::to_string).unwrap_or_default(),
         spare_old_server: *spare_old_server,
         maintenance: *maintenance,
+        quorum_grace: quorum_grace.map(write_grace),
     }
 }
 
@@ -64,6 +66,7 @@ pub fn read_application(fields: ApplicationFields, at: &Path<'_>, problems: &mut
         apart,
         spare_old_server,
         maintenance,
+        quorum_grace,
     } = fields;
     let mounts = read_map(mounts, &at.field("mounts"), problems, read_mount);
     let service = read_optional_name(&service, &at.field("service"), problems);
@@ -76,8 +79,18 @@ pub fn read_application(fields: ApplicationFields, at: &Path<'_>, problems: &mut
     let on_failure = problems.check(&at.field("on_failure"), read_on_failure(on_failure));
     let max_restarts = problems.check(&at.field("max_restarts"), read_max_restarts(max_restarts));
     let apart = read_optional_name(&apart, &at.field("apart"), problems);
-    let recovery =
-        Recovery { on_failure: on_failure?, max_restarts: max_restarts?, apart: apart?, spare_old_server, maintenance };
+    let quorum_grace = match quorum_grace {
+        Some(grace) => read_grace(grace, &at.field("quorum_grace"), problems).map(Some),
+        None => Some(None),
+    };
+    let recovery = Recovery {
+        on_failure: on_failure?,
+        max_restarts: max_restarts?,
+        apart: apart?,
+        spare_old_server,
+        maintenance,
+        quorum_grace: quorum_grace?,
+    };
     Some(Application {
         mounts: mounts?,
         service: service?,

@@ -50,5 +50,5 @@ pub use san::{read_luns, read_san, write_luns, write_san};
 pub use server::{read_rail_addresses, read_server, write_rail, write_rail_addresses, write_server};
 pub use stamp::{Stamp, duration, etag, parse_etag, timestamp};
 pub use template::{read_map, read_template, write_template};
-pub use timing::{read_millis, read_timing, write_timing};
+pub use timing::{read_grace, read_millis, read_timing, write_grace, write_timing};
 pub use user::{read_user, write_role, write_user};

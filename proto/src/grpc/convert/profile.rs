@@ -20,6 +20,7 @@ pub fn write_profile(profile: &Profile, stamp: Stamp) -> v1::Profile {
         apart,
         spare_old_server,
         maintenance,
+        quorum_grace,
     } = write_application(application);
     let modified = stamp.modified;
     let there = |id: &AdapterId| {
@@ -44,6 +45,7 @@ pub fn write_profile(profile: &Profile, stamp: Stamp) -> v1::Profile {
         apart,
         spare_old_server,
         maintenance,
+        quorum_grace,
         stopped: profile.is_stopped(),
         application: None,
         last_move: last_move.as_ref().map(|it| write_profile_move(name, it)),

@@ -22,6 +22,7 @@ pub fn write_template(template: &Template, stamp: Stamp) -> v1::Template {
         apart,
         spare_old_server,
         maintenance,
+        quorum_grace,
     } = write_application(application);
     let mode = match mode {
         TemplateMode::Initial => v1::TemplateMode::Initial,
@@ -42,6 +43,7 @@ pub fn write_template(template: &Template, stamp: Stamp) -> v1::Template {
         apart,
         spare_old_server,
         maintenance,
+        quorum_grace,
         etag: etag(stamp.modified),
         create_time: Some(timestamp(stamp.created_at)),
         update_time: Some(timestamp(stamp.modified_at)),
@@ -65,6 +67,7 @@ pub fn read_template(message: v1::Template, name: Name, at: &Path<'_>, problems:
         apart,
         spare_old_server,
         maintenance,
+        quorum_grace,
         etag: _,
         create_time: _,
         update_time: _,
@@ -86,6 +89,7 @@ pub fn read_template(message: v1::Template, name: Name, at: &Path<'_>, problems:
             apart,
             spare_old_server,
             maintenance,
+            quorum_grace,
         },
         at,
         problems,

@@ -1,7 +1,7 @@
 use std::time::Duration;
 
 use super::{Path, Problems, duration};
-use crate::domain::Timing;
+use crate::domain::{QuorumGrace, QuorumGraceError, Timing};
 use crate::grpc::v1;
 
 pub fn write_timing(timing: &Timing) -> v1::Timing {
@@ -26,6 +26,15 @@ pub fn read_timing(timing: v1::Timing, at: &Path<'_>, problems: &mut Problems) -
         director_lost_after_ms: director_lost_after_ms?,
         lease_ms: lease_ms?,
     })
+}
+
+pub fn write_grace(grace: QuorumGrace) -> prost_types::Duration {
+    duration(grace.duration())
+}
+
+pub fn read_grace(value: prost_types::Duration, at: &Path<'_>, problems: &mut Problems) -> Option<QuorumGrace> {
+    let value = Duration::try_from(value).map_err(|_| QuorumGraceError::OutOfRange);
+    problems.check(at, value.and_then(QuorumGrace::try_from))
 }
 
 pub fn read_millis(value: Option<prost_types::Duration>, at: &Path<'_>, problems: &mut Problems) -> Option<u64> {

@@ -58,6 +58,15 @@ impl Draft<'_> {
             let before = Some(self.base.server_lost_after().as_millis().to_string());
             effects.push(Effect { resource, change: Change::Updated, field, before, after: Some(ms.to_string()) });
         }
+        if let Some(grace) = self.extras.quorum_grace.filter(|_| audience == Audience::People) {
+            effects.push(Effect {
+                resource: "cluster".to_owned(),
+                change: Change::Updated,
+                field: Some("quorum_grace".to_owned()),
+                before: Some(self.base.quorum_grace().to_string()),
+                after: Some(grace.to_string()),
+            });
+        }
         if let Some((from, to)) = self.renamed.take().filter(|_| audience == Audience::People) {
             tell_as_renamed(&mut effects, from, to);
         }
@@ -120,7 +129,7 @@ impl Draft<'_> {
                 };
                 let adapter = adapter_path(&before.name, AdapterKind::Vnic, &vnic.name);
                 let former = Former { adapter, id: vnic.id, node: false, san: None };
-                released.macs.insert(vnic.mac, (self.rest_until(pool), former));
+                released.macs.insert(vnic.mac, (self.rest_until(pool, before), former));
             }
         }
         for vhba in before.vhbas.values() {
@@ -135,16 +144,19 @@ impl Draft<'_> {
                     let adapter = adapter_path(&before.name, AdapterKind::Vhba, &vhba.name);
                     let san = (self.rules >= rules::QUARANTINE_RECORDS_SAN).then(|| vhba.san.clone());
                     let former = Former { adapter, id: vhba.id, node, san };
-                    released.wwns.insert(wwn, (self.rest_until(pool), former));
+                    released.wwns.insert(wwn, (self.rest_until(pool, before), former));
                 }
             }
         }
     }
 
-    fn rest_until(&self, pool: Option<&Name>) -> UnixMillis {
+    /// A director that is cut off together with the owner's server may use the identity until its grace ends.
+    fn rest_until(&self, pool: Option<&Name>, owner: &Profile) -> UnixMillis {
         let pool = pool.and_then(|pool| self.get::<Pool>(pool));
         let seconds = pool.map_or(FIXED_QUARANTINE_SECONDS, |pool| pool.quarantine_seconds);
-        self.now.saturating_add(seconds.saturating_mul(1_000))
+        let grace = owner.binding.as_ref().map_or(0, |_| self.base.possible_grace(owner).duration().as_secs());
+        // A tenth more covers clock drift, as for a lease.
+        self.now.saturating_add(seconds.saturating_add(grace + grace / 10).saturating_mul(1_000))
     }
 
     fn check_quarantine(&self, ledger: &Ledger, released: usize) -> Result<(), Rejection> {

@@ -16,7 +16,7 @@ mod servers;
 use std::collections::BTreeSet;
 
 use twinrail_proto::domain::{
-    AdapterId, DirectorId, KeyId, MacAddress, Name, ResourceKey, Revision, Timing, UnixMillis, Wwn,
+    AdapterId, DirectorId, KeyId, MacAddress, Name, QuorumGrace, ResourceKey, Revision, Timing, UnixMillis, Wwn,
 };
 
 use super::bandwidth::{Admitted, LinkSpeeds};
@@ -58,6 +58,7 @@ pub(super) struct Extras {
     pub cluster: Option<Name>,
     pub timing: Option<Timing>,
     pub server_lost_after_ms: Option<u64>,
+    pub quorum_grace: Option<QuorumGrace>,
     /// The ID of a deleted director, which must never be reused.
     pub retired_director: Option<DirectorId>,
     pub revoked_key: Option<KeyId>,

@@ -63,6 +63,10 @@ pub(super) fn delete(draft: &mut Draft<'_>, name: &Name, if_match: Option<Revisi
     draft.check_etag::<Director>(name, if_match)?;
     let director = draft.require::<Director>(name)?.clone();
     check_dispensable(draft, &director)?;
+    // Releases wait only for the directors that the state lists.
+    if !draft.base.possible_grace_at(&director, draft.base.longest_grace()).is_none() {
+        return Err(Rejection::DirectorHasGrace { director: director.name });
+    }
     drop_successors(draft, |_, successor| successor == name)?;
     change_uplinks(draft, name, None)?;
     if draft.record().retired_directors.len() >= MAX_DIRECTOR_IDS {

@@ -26,7 +26,7 @@ mod vms;
 mod vnic_settings;
 mod vnics;
 
-use twinrail_proto::domain::{AdapterKind, Director, Name, Timing};
+use twinrail_proto::domain::{AdapterKind, Director, Name, ResourceKey, ResourceKind, Server, Timing};
 
 use super::answers::not_remembered;
 use super::draft::Draft;
@@ -65,10 +65,14 @@ fn run_on_machines(draft: &mut Draft<'_>, operation: &Operation) -> Result<(), R
             draft.rest(macs, wwns);
             Ok(())
         }
-        SetTiming { timing, if_unset, before, server_lost_after_ms } => {
+        SetTiming { timing, if_unset, before, server_lost_after_ms, quorum_grace } => {
             set_timing(draft, *timing, *if_unset, *before)?;
+            draft.extras.quorum_grace = quorum_grace.filter(|grace| *grace != draft.base.quorum_grace());
             server_lost_after_ms.map_or(Ok(()), |it| set_server_lost_after(draft, it))
         }
+        // `State::commit` applies these two operations, because their records are not part of a resource.
+        ConfirmOff { machine } => check_machine(draft, machine),
+        SettleGrace { .. } => Ok(()),
         CreateDirector(director) => directors::create(draft, director),
         UpdateDirector { director, if_match } => directors::update(draft, director, *if_match),
         SetAdminState { director, admin_state, if_match } => {
@@ -172,6 +176,14 @@ fn set_timing(draft: &mut Draft<'_>, timing: Timing, if_unset: bool, before: Opt
         draft.extras.timing = Some(timing);
     }
     Ok(())
+}
+
+fn check_machine(draft: &Draft<'_>, machine: &ResourceKey) -> Result<(), Rejection> {
+    match machine.kind {
+        ResourceKind::Director => draft.require::<Director>(&machine.name).map(drop),
+        ResourceKind::Server => draft.require::<Server>(&machine.name).map(drop),
+        _ => Err(checks::invalid("name", "must be a director or a server")),
+    }
 }
 
 fn set_server_lost_after(draft: &mut Draft<'_>, ms: u64) -> Result<(), Rejection> {

@@ -86,6 +86,7 @@ impl Rejection {
             Self::StoreClaimed { .. } => (PermissionDenied, "DIRECTOR_CLAIMED"),
             Self::AddressTaken { .. } => (AlreadyExists, "ADDRESS_TAKEN"),
             Self::DirectorIsHome { .. } => (FailedPrecondition, "DIRECTOR_IS_HOME"),
+            Self::DirectorHasGrace { .. } => (FailedPrecondition, "DIRECTOR_HAS_GRACE"),
             Self::LastCarrier { .. } => (FailedPrecondition, "LAST_DIRECTOR"),
             Self::UplinkInUse { .. } => (FailedPrecondition, "UPLINK_IN_USE"),
             Self::Unfit { .. } => (FailedPrecondition, "DIRECTOR_UNFIT"),
@@ -182,6 +183,7 @@ impl Rejection {
             Self::StoreClaimed { director }
             | Self::DirectorIsHome { director, .. }
             | Self::LastCarrier { director }
+            | Self::DirectorHasGrace { director }
             | Self::UplinkInUse { director, .. }
             | Self::Unfit { director, .. }
             | Self::DirectorIdTaken { holder: Some(director), .. } => Some((ResourceKind::Director, director)),

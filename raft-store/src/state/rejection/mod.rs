@@ -171,6 +171,11 @@ pub enum Rejection {
     DirectorIsHome { director: Name, adapter: String, others: usize },
     #[error("director '{director}' is the last one that is not a witness; add another one first")]
     LastCarrier { director: Name },
+    #[error(
+        "director '{director}' could keep serving profiles during their quorum grace; if it is running, drain it first, \
+         and if it is powered off, run `twinrail director confirm-off {director}`"
+    )]
+    DirectorHasGrace { director: Name },
     #[error("{field}: director '{director}' is the home of {adapter}{} and needs its uplink; move those adapters first", and_others(*others))]
     UplinkInUse { field: String, director: Name, adapter: String, others: usize },
     #[error("director '{director}' cannot serve {adapter}: it {reason}; choose another director")]

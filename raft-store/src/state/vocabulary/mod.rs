@@ -28,9 +28,12 @@ impl Operation {
             Outrun { revision: _, epoch: _ } => Vocabulary::BRANCHES,
             Rest { macs, wwns } => highest([Vocabulary::QUARANTINE_REPORTED, macs.level(), wwns.level()]),
             // All directors ignore `before` below `rules::CONDITIONAL_TIMING`.
-            SetTiming { timing, if_unset: _, before: _, server_lost_after_ms } => {
-                timing.level().max(Vocabulary::RELEASE_0_3.when(server_lost_after_ms.is_some()))
-            }
+            SetTiming { timing, if_unset: _, before: _, server_lost_after_ms, quorum_grace } => highest([
+                timing.level(),
+                Vocabulary::RELEASE_0_3.when(server_lost_after_ms.is_some()),
+                Vocabulary::RELEASE_0_4.when(quorum_grace.is_some()),
+            ]),
+            ConfirmOff { machine: _ } | SettleGrace { directors: _, servers: _ } => Vocabulary::RELEASE_0_4,
 
             CreateDirector(director) | UpdateDirector { director, if_match: _ } => director.level(),
             SetAdminState { director: _, admin_state, if_match: _ } => admin_state.level(),

@@ -189,8 +189,9 @@ levels! {
         }
     }
     Recovery {
-        Self { on_failure, max_restarts, apart, spare_old_server, maintenance } => highest([
+        Self { on_failure, max_restarts, apart, spare_old_server, maintenance, quorum_grace } => highest([
             on_failure.level(),
+            RELEASE_0_4.when(quorum_grace.is_some()),
             RELEASE_0_4.when(max_restarts.is_some() || apart.is_some() || *spare_old_server || *maintenance),
         ])
     }

@@ -32,6 +32,7 @@ pub fn application(words: &mut Line<'_>) -> Application {
         recovery: Recovery {
             on_failure: if words.flag("restart") { OnFailure::Restart } else { OnFailure::Nothing },
             apart: words.option("apart").map(|group| name(&group)),
+            quorum_grace: words.option("grace").map(|grace| parse(&grace)),
             ..Recovery::default()
         },
     }

@@ -27,7 +27,20 @@ pub fn parse_operation(verb: &str, words: &mut Line<'_>, state: &State) -> Opera
             timing: timing(words),
             if_unset: verb == "first-timing",
             server_lost_after_ms: words.number("server-lost-after"),
+            quorum_grace: None,
         },
+        "grace" => Operation::SetTiming {
+            timing: state.timing().unwrap_or_default(),
+            if_unset: false,
+            before: None,
+            server_lost_after_ms: None,
+            quorum_grace: Some(parse(words.next())),
+        },
+        "confirm-off" => Operation::ConfirmOff { machine: key(words.next()) },
+        "settle" => {
+            let director = (DirectorId(parse(words.next())), Revision(parse(words.next())));
+            Operation::SettleGrace { directors: vec![director], servers: Vec::new() }
+        }
         "found" => Operation::Found { cluster: words.next().to_owned() },
         "director" => Operation::CreateDirector(director(words)),
         "update-director" => Operation::UpdateDirector { director: director(words), if_match },

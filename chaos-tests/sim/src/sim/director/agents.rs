@@ -49,6 +49,18 @@ impl Director {
         self.control(Event::Agent { server: ctx.names.servers[usize::from(server)].clone(), session, event }, ctx);
     }
 
+    /// Gives the control core an event of the server's current session.
+    pub(super) fn on_agent_event(
+        &mut self,
+        server: u8,
+        event: impl FnOnce(Name, u64) -> Event<'static>,
+        ctx: &mut Context,
+    ) {
+        if let Some(attached) = self.agents.attached.get(&server) {
+            self.control(event(ctx.names.servers[usize::from(server)].clone(), attached.session), ctx);
+        }
+    }
+
     /// Ends the streams that broke, and those whose paths are all down.
     pub(super) fn detach_lost_agents(&mut self, ctx: &mut Context) {
         for server in 0..ctx.params.servers {
@@ -124,7 +136,10 @@ impl Director {
     fn tell(&mut self, server: u8, ctx: &mut Context) {
         let assigned = Rc::new(self.assignment(server, ctx));
         let Some(attached) = self.agents.attached.get_mut(&server) else { return };
-        let same = attached.told.as_ref().is_some_and(|told| told.assignment.profiles == assigned.assignment.profiles);
+        let same = attached.told.as_ref().is_some_and(|told| {
+            told.assignment.profiles == assigned.assignment.profiles
+                && told.has_quorum_lease == assigned.has_quorum_lease
+        });
         attached.told = Some(assigned.clone());
         if !same {
             ctx.stream(Node::Director(self.me), Node::Server(server), Message::Assigned(assigned));
@@ -148,6 +163,7 @@ impl Director {
         let revision = state.told_revision();
         Assigned {
             assignment: Assignment { from: self.name.clone(), founded: 0, revision, profiles },
+            has_quorum_lease: self.driver.core.lease_left(self.now(ctx)).is_some(),
             devices,
             prepared,
             services: self.services(name),

@@ -42,9 +42,18 @@ impl Announcer {
         self.pending.contains_key(&adapter)
     }
 
-    fn due(&mut self, rows: &BTreeMap<AdapterId, Row>, unheard: bool, now: Nanos) -> Vec<AdapterId> {
+    fn due(
+        &mut self,
+        rows: &BTreeMap<AdapterId, Row>,
+        covered: &BTreeSet<AdapterId>,
+        unheard: bool,
+        now: Nanos,
+    ) -> Vec<AdapterId> {
         let mut due = Vec::new();
         self.pending.retain(|adapter, pace| {
+            if !covered.contains(adapter) {
+                return true;
+            }
             let Some(row) = rows.get(adapter).filter(|it| it.following.is_none_or(|it| it.chosen)) else {
                 return false;
             };
@@ -61,17 +70,16 @@ impl Announcer {
 
 impl Director {
     pub(super) fn announce(&mut self, ctx: &mut Context) {
-        if !self.may_carry(ctx) {
-            return;
-        }
+        let has_lease = |adapter: &AdapterId| self.may_carry(*adapter, ctx);
+        let covered: BTreeSet<AdapterId> = self.frames.announcer.pending.keys().copied().filter(has_lease).collect();
         let now = self.now(ctx).as_nanos();
         let unheard = ctx.has(Bug::AnnounceUnheard);
-        for adapter in self.frames.announcer.due(&self.frames.rows, unheard, now) {
+        for adapter in self.frames.announcer.due(&self.frames.rows, &covered, unheard, now) {
             if !self.has_lan {
                 continue;
             }
             let row = &self.frames.rows[&adapter];
-            ctx.observe(&Observation::Acted { director: self.me });
+            ctx.observe(&Observation::Acted { director: self.me, adapter });
             let epoch = row.following.map_or(row.epoch, |it| if row.home { it.epoch.max(row.epoch) } else { it.epoch });
             let (director, mac, sent) = (self.me, row.mac, ctx.now - row.following.map_or(0, |it| it.delay));
             ctx.observe(&Observation::ToLan { director, adapter, epoch, mac, server: None, sent });

@@ -2,7 +2,7 @@
 //! the director admits because of it.
 
 use twinrail_failover::Moment;
-use twinrail_proto::domain::Epoch;
+use twinrail_proto::domain::{AdapterId, Epoch};
 
 use super::Director;
 use super::frames::Row;
@@ -43,7 +43,7 @@ impl Row {
 impl Director {
     pub(super) fn on_word(&mut self, server: u8, word: Word, ctx: &mut Context) {
         let Word { adapter, epoch, chosen, number, sent } = word;
-        let (heard, may_carry) = (self.now(ctx), self.may_carry(ctx));
+        let (heard, may_carry) = (self.now(ctx), self.may_carry(adapter, ctx));
         let Some(row) = self.frames.rows.get_mut(&adapter) else { return };
         if !may_carry || row.server != server || !row.admits(epoch) {
             return;
@@ -75,8 +75,8 @@ impl Director {
     }
 
     /// The kernel passes frames without the process. Everything else needs a process that runs.
-    pub(super) fn passes(&self, row: &Row, ctx: &Context) -> bool {
+    pub(super) fn passes(&self, adapter: AdapterId, row: &Row, ctx: &Context) -> bool {
         let runs = ctx.params.kernels_forward(row.server, self.me) || (self.runs && self.paused_until.is_none());
-        runs && self.has_lan && (self.may_carry(ctx) || (!row.home && ctx.has(Bug::StandbyWithoutLease)))
+        runs && self.has_lan && (self.may_carry(adapter, ctx) || (!row.home && ctx.has(Bug::StandbyWithoutLease)))
     }
 }

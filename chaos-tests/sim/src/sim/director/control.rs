@@ -77,6 +77,8 @@ impl Director {
             Effect::NotifyAgents(servers) => self.notify_agents(servers.as_ref(), ctx),
             Effect::RenewLease(renewal) => self.renew(renewal, ctx),
             Effect::ExtendLease(lease) => self.extend_lease(lease, ctx),
+            Effect::AskServers(requests) => self.ask_servers(requests, ctx),
+            Effect::ExtendServerLeases(leases) => self.extend_server_leases(leases, ctx),
             Effect::AnswerLease { ticket, answer } => self.answer_lease(ticket, answer.ok(), ctx),
             Effect::Job(job) => self.begin_job(*job, ctx),
             Effect::Move(task) => self.begin_move_task(*task, ctx),
@@ -150,6 +152,11 @@ impl Director {
                 None if ctx.has(Bug::ReleaseAtOnce) => {
                     (releasing(&self.state).map(|it| world.end_release(&self.state, it)).collect(), None)
                 }
+                None if ctx.has(Bug::GraceNotAwaited) => {
+                    let mut due = Vec::from_iter(releasing(&self.state));
+                    due.retain(|release| self.awaits_only_graces(&release.profile, ctx));
+                    (due.into_iter().map(|release| world.end_release(&self.state, release)).collect(), None)
+                }
                 None => (Vec::new(), None),
             },
             Job::HandOver(successor) => {
@@ -158,6 +165,7 @@ impl Director {
             }
             Job::ReplaceServers(lost) => (self.replace_servers(&lost, ctx), None),
             Job::Recover(due) => (Vec::from_iter(due.next_operation(&self.state, &self.running_agents(ctx))), None),
+            Job::SettleGraces(operation) => (vec![*operation], None),
             Job::EndReleases(complete) => {
                 let world = self.driver.core.world(self.now(ctx));
                 (complete.into_iter().map(|it| world.end_release(&self.state, it)).collect(), None)
@@ -165,6 +173,12 @@ impl Director {
         };
         self.driver.job = Some(Committing { operations: operations.into(), left, term: self.raft.term(), index: 0 });
         self.continue_job(ctx);
+    }
+
+    fn awaits_only_graces(&mut self, profile: &Name, ctx: &Context) -> bool {
+        let (now, core) = (self.now(ctx), &mut self.driver.core);
+        let awaited = core.awaited_graces(profile, now);
+        !awaited.is_empty() && awaited.keys().all(|director| core.lease_ended(self.raft.term(), director, now).is_ok())
     }
 
     fn replace_servers(&self, lost: &LostServers, ctx: &mut Context) -> Vec<Operation> {

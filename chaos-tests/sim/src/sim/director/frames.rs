@@ -107,10 +107,10 @@ impl Director {
         let any_source = ctx.has(Bug::NoIsolation);
         let as_target = ctx.has(Bug::TargetServed) && self.is_prepared_on(server, frame.adapter, ctx);
         let own = (row.server == server || as_target) && row.mac == frame.mac;
-        if !(row.admits(frame.epoch) && (own || any_source) && self.passes(row, ctx)) {
+        if !(row.admits(frame.epoch) && (own || any_source) && self.passes(frame.adapter, row, ctx)) {
             return;
         }
-        ctx.observe(&Observation::Acted { director: self.me });
+        ctx.observe(&Observation::Acted { director: self.me, adapter: frame.adapter });
         let (director, Frame { adapter, epoch, mac, sent, .. }) = (self.me, frame);
         ctx.observe(&Observation::ToLan { director, adapter, epoch, mac, server: Some(server), sent });
         *self.frames.forwarded.entry(adapter).or_default() += 1;
@@ -120,13 +120,13 @@ impl Director {
     /// From the LAN, towards a server.
     pub fn on_lan(&mut self, frame: Frame, ctx: &mut Context) {
         let Some((&adapter, row)) = self.frames.rows.iter().find(|(_, it)| it.mac == frame.mac) else { return };
-        if !self.passes(row, ctx) {
+        if !self.passes(adapter, row, ctx) {
             return;
         }
         let ready = row.ready.filter(|it| row.carry && it.epoch == row.epoch);
         if let Some(epoch) = row.following.map(|it| it.epoch).or(ready.map(|it| it.epoch)) {
             if row.following.is_some() {
-                ctx.observe(&Observation::Acted { director: self.me });
+                ctx.observe(&Observation::Acted { director: self.me, adapter });
                 ctx.observe(&Observation::ToServer { server: row.server, adapter, epoch });
             }
             let frame = Frame { adapter, epoch, ..frame };
@@ -142,7 +142,7 @@ impl Director {
 
     /// A server says that it follows this epoch.
     pub(super) fn on_ready(&mut self, server: u8, adapter: AdapterId, epoch: Epoch, ctx: &mut Context) {
-        if !self.may_carry(ctx) {
+        if !self.may_carry(adapter, ctx) {
             return;
         }
         let heard = self.now(ctx);

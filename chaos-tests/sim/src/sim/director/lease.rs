@@ -6,7 +6,7 @@ use twinrail_control::{Event, Lease, LeaseGrant, Renewal};
 use twinrail_datapath::{Grant, Pause};
 use twinrail_failover::Moment;
 use twinrail_failover::lease::LEASE;
-use twinrail_proto::domain::Revision;
+use twinrail_proto::domain::{AdapterId, Epoch, Revision};
 
 use super::Director;
 use crate::sim::bugs::Bug;
@@ -21,6 +21,9 @@ const MAX_ASKS: usize = 256;
 #[derive(Debug, Default)]
 pub(super) struct Leases {
     pub own: twinrail_datapath::Lease,
+    /// The end of the server lease of each vNIC, and of each vHBA in one epoch.
+    pub vnics: BTreeMap<AdapterId, Moment>,
+    pub vhbas: BTreeMap<AdapterId, (Epoch, Moment)>,
     /// Requests that wait for their answers, by the numbers of their questions to a quorum.
     asks: BTreeMap<u64, Ask>,
 }
@@ -37,6 +40,10 @@ impl Leases {
         self.own.check(now.as_nanos()).is_ok()
     }
 
+    pub fn has_quorum_lease(&self, now: Moment) -> bool {
+        now.as_nanos() < self.own.quorum_until()
+    }
+
     /// The process was stopped, and may have missed the news that it must not carry.
     pub fn waits(&self, now: Moment) -> bool {
         self.own.check(now.as_nanos()) == Err(Pause::Stalled) && now.as_nanos() < self.own.until()
@@ -44,9 +51,11 @@ impl Leases {
 }
 
 impl Director {
-    /// Whether frames and commands may go out now.
-    pub(super) fn may_carry(&self, ctx: &Context) -> bool {
-        ctx.has(Bug::NoLease) || self.lease.lives(self.now(ctx))
+    /// Whether the vNIC's frames may go out now.
+    pub(super) fn may_carry(&self, vnic: AdapterId, ctx: &Context) -> bool {
+        let now = self.now(ctx);
+        let has_own = ctx.has(Bug::ServerLeaseForAll) || self.lease.vnics.get(&vnic).is_some_and(|until| now < *until);
+        ctx.has(Bug::NoLease) || self.lease.lives(now) && (self.lease.has_quorum_lease(now) || has_own)
     }
 
     pub(super) fn renew(&mut self, renewal: Box<Renewal>, ctx: &mut Context) {
@@ -101,9 +110,9 @@ impl Director {
     pub(super) fn extend_lease(&mut self, Lease { asked_at, until }: Lease, ctx: &mut Context) {
         let until = if ctx.has(Bug::LeaseFromGrant) { self.now(ctx) + LEASE } else { until };
         self.lease.own.extend(Grant { asked_at: asked_at.as_nanos(), until: until.as_nanos() });
-        let until = self.clock.true_time(Moment::from_nanos(self.lease.own.until()));
+        let until = self.clock.true_time(Moment::from_nanos(self.lease.own.quorum_until()));
         ctx.observe(&Observation::LeaseHeld { director: self.me, until });
         self.update_beacons(ctx);
-        self.vhbas_granted(asked_at, ctx);
+        self.vhbas_granted(asked_at, |_, is_stand_in| !is_stand_in, ctx);
     }
 }

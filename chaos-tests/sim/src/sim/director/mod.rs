@@ -4,7 +4,7 @@
 //! |---|---|
 //! | `control` | drives `twinrail_control`, as `node/src/director/control` does |
 //! | `log`, `election` | applies what is committed, takes snapshots, stands for election |
-//! | `lease`, `agents` | carry the core's messages to other directors and to servers |
+//! | `lease`, `grace`, `agents` | carry the core's messages to other directors and to servers |
 //! | `calls`, `planning` | the API |
 //! | `moves` | asks servers about services, and commits the steps of moves |
 //! | `frames`, `candidate`, `announce`, `vhbas` | the datapath |
@@ -16,6 +16,7 @@ mod candidate;
 mod control;
 mod election;
 mod frames;
+mod grace;
 mod lease;
 mod log;
 mod moves;
@@ -205,6 +206,20 @@ impl Director {
             (Node::Director(_), Message::Switch(operation)) => self.on_switch(*operation, ctx),
             (Node::Server(_), Message::Inspected { ticket, application }) => {
                 self.on_inspected(ticket, application, ctx)
+            }
+            (Node::Server(server), Message::Booted(boot)) => {
+                self.on_agent_event(
+                    server,
+                    |server, session| ControlEvent::Booted { server, session, boot: Some(boot) },
+                    ctx,
+                );
+            }
+            (Node::Server(server), Message::Consent(consent)) => {
+                self.on_agent_event(
+                    server,
+                    |server, session| ControlEvent::Consented { server, session, consent },
+                    ctx,
+                );
             }
             (Node::Server(server), Message::AskPermits { asked_at }) => self.on_ask_permits(server, asked_at, ctx),
             (_, Message::Call(call)) => self.on_call(call, ctx),

@@ -1,7 +1,10 @@
-//! Only a granted lease is held. A director acts only within the lease time after its request. A leader grants only
-//! requests made before a newer leader was elected. A lease that the leader declares ended has really ended.
+//! Only a granted lease is held. A director acts only within the lease time after its request, whether a leader or
+//! the adapter's server has granted it. A leader grants only requests made before a newer leader was elected. A lease
+//! that the leader declares ended has really ended.
 
 use std::collections::BTreeMap;
+
+use twinrail_proto::domain::AdapterId;
 
 use super::{Invariant, Nanos, Observation};
 
@@ -13,6 +16,8 @@ pub struct Lease {
     asked: BTreeMap<(u8, u64), (Nanos, Nanos)>,
     /// Until when each director may act at most, by what was granted.
     until: BTreeMap<u8, Nanos>,
+    /// The same for each adapter, by what its server has granted.
+    consented: BTreeMap<(u8, AdapterId), Nanos>,
     /// (term, when) of the newest leader.
     elected: (u64, Nanos),
 }
@@ -24,6 +29,7 @@ impl Invariant for Lease {
             Observation::Started { director } => {
                 self.asked.retain(|(it, _), _| *it != director);
                 self.until.remove(&director);
+                self.consented.retain(|(it, _), _| *it != director);
             }
             Observation::LeaseAsked { director, sequence, lease_ns } => {
                 self.asked.insert((director, sequence), (at, at + lease_ns));
@@ -41,8 +47,12 @@ impl Invariant for Lease {
                 let known = self.until.entry(director).or_insert(until);
                 *known = until.max(*known);
             }
-            Observation::Acted { director } => {
-                let until = self.until.get(&director).copied().unwrap_or_default();
+            Observation::Consented { director, adapter, until } => {
+                _ = self.consented.insert((director, adapter), until)
+            }
+            Observation::Acted { director, adapter } => {
+                let until = self.until.get(&director).max(self.consented.get(&(director, adapter)));
+                let until = until.copied().unwrap_or_default();
                 if at > until {
                     return Err(format!("d{} acted {} us after its lease expired", director + 1, (at - until) / 1000));
                 }

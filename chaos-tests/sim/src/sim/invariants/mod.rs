@@ -34,6 +34,7 @@ pub const SERVES: &str = "serves";
 pub const FAILOVER_BOUND: &str = "failover-bound";
 pub const REPLACEMENT_BOUND: &str = "replacement-bound";
 pub const RECOVERY_BOUND: &str = "recovery-bound";
+pub const GRACE_BOUND: &str = "grace-bound";
 
 pub trait Invariant {
     fn observe(&mut self, at: Nanos, observation: &Observation<'_>) -> Result<(), String>;
@@ -92,7 +93,10 @@ fn boxed<T: Invariant + Default + 'static>() -> Box<dyn Invariant> {
 }
 
 pub fn named(name: &str) -> anyhow::Result<&'static str> {
-    let names: Vec<&'static str> =
-        ALL.iter().map(|it| it.0).chain([SERVES, FAILOVER_BOUND, REPLACEMENT_BOUND, RECOVERY_BOUND]).collect();
+    let names: Vec<&'static str> = ALL
+        .iter()
+        .map(|it| it.0)
+        .chain([SERVES, FAILOVER_BOUND, REPLACEMENT_BOUND, RECOVERY_BOUND, GRACE_BOUND])
+        .collect();
     harness::find("invariant", name, &names, |it| it)
 }

@@ -23,6 +23,8 @@ const ATTACH_EVERY: Nanos = 60 * MILLI;
 pub(super) struct Initiator {
     /// The newest home that is told of: where it attaches.
     home: Option<(u8, Epoch)>,
+    /// The number of moves to or from a stand-in.
+    moves: u64,
     /// By which instance of its home it is admitted.
     instance: Option<u64>,
     attach_at: Nanos,
@@ -48,8 +50,11 @@ impl Server {
         for (adapter, route) in self.agent.newest_routes() {
             let Some(Device::Vhba { .. }) = self.devices.get(&adapter) else { continue };
             let mut initiator = before.remove(&adapter).unwrap_or_default();
-            let home = route.home.as_ref().and_then(|it| ctx.names.director(it)).map(|it| (it, route.epoch));
+            let chosen = self.consents.stand_in(adapter, route).or(route.home.as_ref());
+            let home = chosen.and_then(|it| ctx.names.director(it)).map(|it| (it, route.epoch));
             if initiator.home != home {
+                let is_same_epoch = initiator.home.is_some_and(|(_, epoch)| epoch == route.epoch);
+                initiator.moves += u64::from(is_same_epoch);
                 (initiator.home, initiator.instance, initiator.attach_at) = (home, None, 0);
             }
             self.initiators.insert(adapter, initiator);
@@ -68,7 +73,7 @@ impl Server {
 
     pub(super) fn use_disks(&mut self, ctx: &mut Context) {
         let node = self.node();
-        let incarnation = u64::from(self.me + 1) << 32 | u64::from(self.life);
+        let agent = u64::from(self.me + 1) << 48 | u64::from(self.life) << 32;
         let mut initiators = std::mem::take(&mut self.initiators);
         for (&adapter, initiator) in &mut initiators {
             // The first command of a guest that has resumed waits for the switch.
@@ -81,7 +86,8 @@ impl Server {
             }
             if ctx.now >= initiator.attach_at {
                 initiator.attach_at = ctx.now + ATTACH_EVERY;
-                let message = Message::Disk(DiskMessage::Attach { adapter, epoch, incarnation });
+                let message =
+                    Message::Disk(DiskMessage::Attach { adapter, epoch, incarnation: agent | initiator.moves });
                 ctx.stream(node, Node::Director(director), message);
             }
             if ctx.now >= initiator.new_at && initiator.under_way.len() < DEPTH {

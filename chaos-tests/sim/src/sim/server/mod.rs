@@ -2,6 +2,7 @@
 //! and respond; its vHBAs' initiators write and read.
 
 mod choice;
+mod grace;
 mod guests;
 mod initiator;
 mod services;
@@ -11,6 +12,7 @@ use std::collections::BTreeMap;
 
 use twinrail_control::AgentEvent;
 use twinrail_failover::agent::{Agent, Effect, Memory, Route};
+use twinrail_failover::grace::{Boot, Consents};
 use twinrail_proto::domain::{AdapterId, Name, Rail, Revision};
 
 use super::clock::Clock;
@@ -56,6 +58,10 @@ pub struct Server {
     pub runs: bool,
     pub life: u32,
     agent: Agent,
+    boot: Boot,
+    consents: Consents,
+    /// The adapters of each profile of the last accepted assignment.
+    adapters: BTreeMap<Name, Vec<AdapterId>>,
     devices: BTreeMap<AdapterId, Device>,
     /// What the datapath follows.
     table: BTreeMap<AdapterId, Route>,
@@ -85,6 +91,9 @@ impl Server {
             runs: false,
             life: 0,
             agent: Agent::new(Memory::default()),
+            boot: Boot(0),
+            consents: Consents::default(),
+            adapters: BTreeMap::new(),
             devices: BTreeMap::new(),
             table: BTreeMap::new(),
             inherited: true,
@@ -106,7 +115,7 @@ impl Server {
         let (me, life, clock, values) = (self.me, self.life + 1, self.clock.clone(), self.values);
         let (vnics, guests) = (std::mem::take(&mut self.vnics), std::mem::take(&mut self.guests));
         let services = std::mem::take(&mut self.services);
-        *self = Self { vnics, guests, services, ..Self::new(me, clock, ctx) };
+        *self = Self { vnics, guests, services, boot: self.boot, ..Self::new(me, clock, ctx) };
         (self.life, self.runs, self.values) = (life, true, values);
         self.rng = ctx.rng_of(Stream::Servers, Node::Server(me), life);
         let epochs = kept.0.epochs.iter().map(|(&adapter, &epoch)| (adapter, epoch)).collect();
@@ -130,6 +139,7 @@ impl Server {
 
     /// The machine has lost its power, so its kernel passes nothing any more.
     pub fn end_kernel(&mut self) {
+        self.boot.0 += 1;
         self.vnics.clear();
         self.guests.clear();
         self.services = Services::default();
@@ -154,6 +164,10 @@ impl Server {
             let effects = self.agent.tick(now);
             self.act(effects, ctx);
         }
+        if !ctx.params.grace.is_none() {
+            self.consents.tick(now);
+            self.follow_disks(ctx);
+        }
         self.speak(ctx);
         self.use_disks(ctx);
     }
@@ -161,6 +175,7 @@ impl Server {
     pub fn on_message(&mut self, from: u8, message: Message, ctx: &mut Context) {
         match message {
             Message::Assigned(assigned) => self.on_assigned(&assigned, ctx),
+            Message::AskServerLease { request, until } => self.grant_server_leases(from, &request, until, ctx),
             Message::GrantPermits { asked_at, grant } => self.services.on_grant(asked_at, grant),
             Message::Inspect { ticket, profile, revision } => {
                 let application = self.services.report(&profile, revision);
@@ -190,8 +205,10 @@ impl Server {
 
     fn on_assigned(&mut self, assigned: &Assigned, ctx: &mut Context) {
         let assignment = &assigned.assignment;
+        self.consents.on_quorum_lease(&assignment.from, assigned.has_quorum_lease, self.clock.moment(ctx.now));
         if assignment.revision >= self.agent.memory().revision {
             self.devices = assigned.devices.iter().copied().collect();
+            self.follow_consents(assignment);
             self.follow_preparations(assigned, ctx.now);
             self.services.assign(&assigned.services, assignment.revision);
             if std::mem::take(&mut self.inherited) {
@@ -211,6 +228,9 @@ impl Server {
                 let (up, _) = ctx.network.perceives(self.node(), Node::Director(director as u8), rail, ctx.now);
                 if std::mem::replace(&mut self.up[director][rail.index()], up) != up {
                     changed = true;
+                    if !self.reaches(director as u8) {
+                        self.consents.on_unreachable(name, self.clock.moment(ctx.now));
+                    }
                     let effects = self.agent.on_path(name, rail, up, self.clock.moment(ctx.now));
                     self.act(effects, ctx);
                 }
@@ -248,6 +268,7 @@ impl Server {
                 (None, true) => {
                     self.attached[usize::from(director)] = Some(ctx.network.open(node, peer));
                     ctx.stream(node, peer, Message::Agent(AgentEvent::Attached));
+                    ctx.stream(node, peer, Message::Booted(self.boot));
                     self.report_paths(director, ctx);
                     self.report_guests(director, ctx);
                     for (profile, &revision) in &self.released {

@@ -1,9 +1,11 @@
 //! Injection of faults into the world, and their healing.
 
 use twinrail_chaos_tests::harness::Argument;
-use twinrail_proto::domain::{AdminState, Rail};
+use twinrail_proto::domain::{AdminState, Rail, ResourceKey, ResourceKind};
+use twinrail_raft_store::state::Operation;
 
 use super::{Remains, World};
+use crate::sim::client::set_grace;
 use crate::sim::context::Event;
 use crate::sim::faults::{Fault, Kind};
 use crate::sim::message::Intent;
@@ -45,7 +47,8 @@ impl World {
         }
         for node in self.machines() {
             if Some(node) == dead {
-                self.stop(node, false);
+                // With a grace, an operator confirms that it is off.
+                self.stop(node, !self.ctx.params.grace.is_none());
             } else {
                 self.start(node);
             }
@@ -59,6 +62,19 @@ impl World {
             directors.filter(|it| it.value.admin_state == AdminState::Drained).map(|it| it.value.name.clone());
         let orders = drained.map(|director| Intent::SetDrained { director, drained: false }).collect();
         self.clients[0].orders = orders;
+    }
+
+    /// Adds the orders that restore the initial grace, and that confirm that the dead director is off.
+    pub fn restore_grace(&mut self, dead: Option<Node>) {
+        let (state, grace) = (&self.newest().state, self.ctx.params.grace);
+        let mut operations = Vec::from_iter((state.quorum_grace() != grace).then(|| set_grace(grace)));
+        if let Some(Node::Director(dead)) = dead.filter(|_| !grace.is_none()) {
+            let director = &state.directors()[&self.ctx.names.directors[usize::from(dead)]].value;
+            let machine = ResourceKey { kind: ResourceKind::Director, name: director.name.clone() };
+            operations
+                .extend(state.director_off_since(director).is_none().then_some(Operation::ConfirmOff { machine }));
+        }
+        self.clients[0].orders.extend(operations.into_iter().map(Intent::Apply));
     }
 
     pub fn machines(&self) -> Vec<Node> {

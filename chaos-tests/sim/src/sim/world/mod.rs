@@ -61,7 +61,8 @@ impl World {
             .with_kernels(seed)
             .with_spare_servers(seed)
             .with_services(seed)
-            .with_vms(seed);
+            .with_vms(seed)
+            .with_grace(seed);
         let name = |letter: char, number: u8| format!("{letter}{}", number + 1).parse().expect("a name");
         let names = Names {
             directors: (0..params.directors).map(|it| name('d', it)).collect(),

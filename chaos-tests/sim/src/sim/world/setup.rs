@@ -9,7 +9,7 @@ use twinrail_proto::domain::{
 };
 use twinrail_raft_store::state::{Command, Operation, ProfileSpec, State, VhbaSpec, Vocabulary};
 
-use crate::sim::client::{REGISTERS, register, vnic_name, vnic_spec};
+use crate::sim::client::{REGISTERS, register, set_grace, vnic_name, vnic_spec};
 use crate::sim::consensus::{Durable, Log, Snapshot};
 use crate::sim::context::Names;
 use crate::sim::director::encode;
@@ -72,9 +72,17 @@ fn operations(params: &Params, names: &Names) -> Vec<Operation> {
     }
     if params.spare_servers > 0 {
         let (timing, server_lost_after_ms) = (Timing::default(), Some(SERVER_LOST_AFTER / MILLI));
-        operations.push(Operation::SetTiming { timing, if_unset: false, before: None, server_lost_after_ms });
+        operations.push(Operation::SetTiming {
+            timing,
+            if_unset: false,
+            before: None,
+            server_lost_after_ms,
+            quorum_grace: None,
+        });
     }
-    operations.extend(params.services.then_some(Operation::Finalize { level: Vocabulary::NEWEST.0 }));
+    let has_grace = !params.grace.is_none();
+    operations.extend((params.services || has_grace).then_some(Operation::Finalize { level: Vocabulary::NEWEST.0 }));
+    operations.extend(has_grace.then(|| set_grace(params.grace)));
     operations
 }
 
@@ -150,6 +158,9 @@ fn profile_spec(number: u8, params: &Params) -> ProfileSpec {
         }
         _ => Recovery::default(),
     };
+    // A profile that asks for a spare has no grace unless it sets one.
+    let recovery =
+        Recovery { quorum_grace: (number == 0 && !params.grace.is_none()).then_some(params.grace), ..recovery };
     let application =
         Application { on_server_loss, service, recovery, vm: number < params.vms, ..Application::default() };
     ProfileSpec {

@@ -49,7 +49,7 @@ const LONGEST_TIMEOUT: Nanos = 10_000_000_000;
 #[derive(Debug)]
 pub struct Connection {
     home: Option<Home>,
-    /// The highest that was ever heard of, and whose it is: an epoch never changes hands.
+    /// The highest that was ever heard of, and the last director that was used in it.
     epoch: Epoch,
     carrier: Option<DirectorId>,
     /// By which instance of the home of this epoch it was admitted last.
@@ -98,12 +98,11 @@ impl Connection {
         self.epoch
     }
 
-    /// Takes a home over. Returns whether its epoch is new; None: it says nothing new, is older than what is known, or
-    /// claims an epoch that is another's.
+    /// Takes a home over. Returns whether its epoch or its director is new; None: it says nothing new, or is older than
+    /// what is known. Within one epoch, the director changes only to or from a stand-in.
     pub fn set_home(&mut self, home: Option<Home>) -> Option<bool> {
         let known = (self.epoch, self.carrier);
-        let stale = |it: Home| it.epoch < known.0 || it.epoch == known.0 && known.1 != Some(it.director);
-        if home == self.home || home.is_some_and(stale) {
+        if home == self.home || home.is_some_and(|home| home.epoch < self.epoch) {
             return None;
         }
         self.home = home;
@@ -111,11 +110,11 @@ impl Connection {
         if let Some(home) = home {
             (self.epoch, self.carrier) = (home.epoch, Some(home.director));
         }
-        let new_epoch = self.epoch > known.0;
-        if new_epoch {
+        let is_new = (self.epoch, self.carrier) != known;
+        if is_new {
             self.instance = None;
         }
-        Some(new_epoch)
+        Some(is_new)
     }
 
     /// Returns the link that has to be given up, as its path went down. One that came up is tried at once.

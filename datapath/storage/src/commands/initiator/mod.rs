@@ -54,7 +54,7 @@ pub struct InitiatorConfig {
     pub cluster: ClusterTag,
     pub server: Name,
     pub adapter: AdapterId,
-    /// Of this agent, drawn when it started.
+    /// Of this agent, drawn when it started. It changes with each move to or from a stand-in.
     pub incarnation: Incarnation,
     /// How long a command may be held.
     pub timeouts: Timeouts,
@@ -187,13 +187,18 @@ impl Initiator {
 
     /// The control plane says who the home is; None: nobody, now. What is older than what is known is passed over.
     pub fn set_home(&mut self, home: Option<Home>, now: Nanos) {
-        let Some(new_epoch) = self.connection.set_home(home) else { return };
+        let epoch = self.connection.epoch();
+        let Some(is_new) = self.connection.set_home(home) else { return };
+        // A director fences again for each new incarnation, and so learns that the initiator has been elsewhere.
+        if is_new && self.connection.epoch() == epoch {
+            self.config.incarnation = Incarnation::from_random(self.config.incarnation.get().wrapping_add(1));
+        }
         if let Some(link) = self.connection.link() {
             self.effects.push(Effect::Close { link });
         }
         self.connection.reset();
         self.detach(now);
-        if new_epoch {
+        if is_new {
             self.begin_anew();
         }
         self.tick(now);

@@ -15,7 +15,7 @@ mod opening;
 mod wire;
 
 pub use agent::{AgentAddresses, TcpInitiator};
-pub use director::{Listening, MAX_CONNECTIONS, MEMORY, Refusals, TcpTargets};
+pub use director::{Attaching, Listening, MAX_CONNECTIONS, MEMORY, Refusals, TcpTargets};
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! The guard: a process that deletes a director's NPIV ports when the director's lease or process ends.
+//! The guard: a process that deletes a director's NPIV ports when their lease or the director's process ends.
 //!
 //! The director records each port in a directory before it creates the port, and sends each lease's end to the guard's
 //! standard input. The guard never removes a record, so it also finds a port that a stalled director creates late.
@@ -10,11 +10,12 @@ use std::os::unix::net::UnixStream;
 use std::os::unix::process::CommandExt;
 use std::path::Path;
 use std::process::{Command, Stdio};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
-use twinrail_datapath::{Nanos, monotonic_ns};
+use twinrail_datapath::monotonic_ns;
 use twinrail_datapath_sys::{Interest, wait_ready};
 
+use super::leases::{Leases, Message};
 use super::vport::PortName;
 
 /// The interval of the guard's checks, and of retries of a deletion.
@@ -26,11 +27,11 @@ const LAST_ATTEMPTS: usize = 100;
 pub struct Guard(UnixStream);
 
 impl Guard {
-    pub fn spawn(mut command: Command, lease_end: Nanos) -> io::Result<Self> {
+    pub fn spawn(mut command: Command, leases: &Leases) -> io::Result<Self> {
         let (own, theirs) = UnixStream::pair()?;
         own.set_nonblocking(true)?;
         let guard = Self(own);
-        guard.extend(lease_end)?;
+        guard.send(leases.quorum_message())?;
         // A separate process group, so that a terminal's signals do not reach it.
         let mut child = command.process_group(0).stdin(OwnedFd::from(theirs)).stdout(Stdio::null()).spawn()?;
         std::thread::Builder::new().name("fc-guard".into()).spawn(move || child.wait())?;
@@ -38,8 +39,8 @@ impl Guard {
     }
 
     /// Fails if the guard has died, or has not read its input for a long time.
-    pub fn extend(&self, lease_end: Nanos) -> io::Result<()> {
-        (&self.0).write_all(&lease_end.to_ne_bytes())
+    pub fn send(&self, message: Message) -> io::Result<()> {
+        (&self.0).write_all(message.as_flattened())
     }
 }
 
@@ -59,16 +60,26 @@ pub fn run_guard(directory: &Path) -> io::Result<()> {
 
 fn follow_lease(directory: &Path) -> io::Result<()> {
     let mut input = File::from(io::stdin().as_fd().try_clone_to_owned()?);
-    let mut lease_end = [0; 8];
+    let mut leases = Leases::default();
+    let mut check_at = Instant::now() + INTERVAL;
     loop {
-        let [ready] = wait_ready([(&input, Interest::READ)], Some(INTERVAL))?;
+        // All waiting messages are read before a check.
+        let timeout = check_at.saturating_duration_since(Instant::now());
+        let [ready] = wait_ready([(&input, Interest::READ)], Some(timeout))?;
         if ready.any() {
-            if input.read_exact(&mut lease_end).is_err() {
+            let mut message = Message::default();
+            if input.read_exact(message.as_flattened_mut()).is_err() {
                 return Ok(());
             }
-        } else if monotonic_ns() >= Nanos::from_ne_bytes(lease_end) {
-            delete_all(PortName::recorded(directory));
+            leases.apply(message);
+            continue;
         }
+        let now = monotonic_ns();
+        if leases.may_have_ended(now) {
+            let ports = PortName::recorded(directory).into_iter();
+            delete_all(ports.filter(|port| now >= leases.end_of(port.wwpn)).collect());
+        }
+        check_at = Instant::now() + INTERVAL;
     }
 }
 

@@ -3,7 +3,7 @@
 use std::sync::mpsc::{Receiver, RecvTimeoutError};
 use std::time::{Duration, Instant};
 
-use twinrail_datapath::Nanos;
+use twinrail_datapath::{Nanos, monotonic_ns};
 use twinrail_proto::domain::Wwn;
 
 use super::FcSan;
@@ -12,7 +12,7 @@ use super::ports::Claim;
 use super::problem::Problem;
 use super::vport::{TargetPort, Vport};
 use super::worker::Job;
-use crate::san::LoginStatus;
+use crate::san::{LoginStatus, STILL_RUNNING};
 use crate::scsi::Lun;
 
 const RETRY: Duration = Duration::from_millis(200);
@@ -50,10 +50,17 @@ impl<'a> Login<'a> {
         let (FcSan { port, ports }, wwpn) = (self.san, self.claim.wwpn);
         let hba = self.retry(None, || Hba::with_room(port.hba))?;
         if port.second_login_wins {
+            if since == STILL_RUNNING {
+                return Err(Problem::NeedsQuorum);
+            }
             self.retry(None, || ports.check_previous_lease(since))?;
             self.retry(None, || hba.look_up(wwpn)?.map_or(Ok(()), |it| Err(Problem::LoggedInElsewhere(it))))?;
         }
         let vport = self.claim.create(hba)?;
+        let since = match since {
+            STILL_RUNNING => self.retry(Some(&vport), || vport.address()).map(|_| monotonic_ns())?,
+            since => since,
+        };
         self.retry(Some(&vport), || ports.check_previous_lease(since))?;
         let address = self.retry(Some(&vport), || vport.address())?;
         if port.second_login_wins {
@@ -71,7 +78,7 @@ impl<'a> Login<'a> {
 
     /// Checks that the login still holds, and updates its status.
     pub fn check(&self, nexus: &Nexus) -> Result<(), Problem> {
-        self.san.ports.ensure_guard()?;
+        self.san.ports.ensure_guard(self.claim.wwpn)?;
         nexus.vport.address().ok().filter(|it| *it == nexus.address).ok_or(Problem::LoginLost)?;
         let targets = nexus.vport.targets();
         if !targets.contains(&nexus.target) {
@@ -106,7 +113,7 @@ impl<'a> Login<'a> {
             let description = self.describe(vport.and_then(|it| it.address().ok()), &targets, None);
             self.claim.show(Some(LoginStatus { description, problem: Some(problem.to_string()) }));
             pause(self.jobs)?;
-            self.san.ports.ensure_guard()?;
+            self.san.ports.ensure_guard(self.claim.wwpn)?;
         }
     }
 

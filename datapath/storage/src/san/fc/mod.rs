@@ -12,10 +12,14 @@
 //! * The fabric confirms that the previous port is not logged in. Where the first login wins, this login is the proof.
 //!   Where the second login wins, the name server is asked first.
 //!
+//! A stand-in cannot wait for the home's lease, which a quorum may renew. It needs a fabric where the first login wins, and
+//! counts the wait from its own login: by then, the home has noticed that its port is logged out, or its guard has acted.
+//!
 //! Any transport error ends the session and deletes the port.
 
 mod guard;
 mod hba;
+mod leases;
 mod login;
 mod ports;
 mod problem;

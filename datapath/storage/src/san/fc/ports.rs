@@ -1,6 +1,6 @@
 //! All NPIV ports of one director.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::process::Command;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -12,6 +12,7 @@ use twinrail_proto::domain::Wwn;
 
 use super::guard::Guard;
 use super::hba::Hba;
+use super::leases::{Leases, Message, PortLease};
 use super::problem::{Problem, failed};
 use super::vport::{PortName, Vport};
 use crate::san::LoginStatus;
@@ -23,9 +24,24 @@ const RETRY_DELETION: Duration = Duration::from_secs(1);
 pub struct NpivPorts {
     directory: PathBuf,
     guard_command: Box<dyn Fn() -> Command + Send + Sync>,
-    /// The guard, which starts with the first port, and the end of the lease.
-    guard: Mutex<(Option<Guard>, Nanos)>,
+    guard: Mutex<Guarded>,
     state: Mutex<State>,
+}
+
+#[derive(Default)]
+struct Guarded {
+    /// It starts with the first port.
+    guard: Option<Guard>,
+    leases: Leases,
+}
+
+impl Guarded {
+    fn send(&mut self, message: Message) {
+        if let Some(Err(error)) = self.guard.as_ref().map(|guard| guard.send(message)) {
+            tracing::warn!(%error, "the NPIV guard process has failed; restarting it");
+            self.guard = None;
+        }
+    }
 }
 
 #[derive(Default)]
@@ -60,11 +76,35 @@ impl NpivPorts {
     }
 
     pub fn extend_lease(&self, until: Nanos) {
-        let (guard, lease_end) = &mut *lock(&self.guard);
-        *lease_end = until.max(*lease_end);
-        if let Some(Err(error)) = guard.as_ref().map(|it| it.extend(*lease_end)) {
-            tracing::warn!(%error, "the NPIV guard process has failed; restarting it");
-            *guard = None;
+        let mut guarded = lock(&self.guard);
+        guarded.leases.quorum_end = until.max(guarded.leases.quorum_end);
+        let message = guarded.leases.quorum_message();
+        guarded.send(message);
+    }
+
+    pub fn extend_server_lease(&self, wwpn: Wwn, until: Nanos) {
+        self.change_lease(wwpn, |lease| lease.server_end = until.max(lease.server_end));
+    }
+
+    /// Sets the WWPNs that only a server lease covers.
+    pub fn set_stand_ins(&self, stand_ins: &BTreeSet<Wwn>) {
+        let before: BTreeSet<Wwn> = {
+            let ports = &mut lock(&self.guard).leases.ports;
+            ports.retain(|_, lease| lease.is_stand_in || monotonic_ns() < lease.server_end);
+            ports.iter().filter(|(_, lease)| lease.is_stand_in).map(|(wwpn, _)| *wwpn).collect()
+        };
+        for wwpn in before.symmetric_difference(stand_ins) {
+            self.change_lease(*wwpn, |lease| lease.is_stand_in = stand_ins.contains(wwpn));
+        }
+    }
+
+    /// The guard learns only of the WWPNs that have a port here.
+    fn change_lease(&self, wwpn: Wwn, change: impl FnOnce(&mut PortLease)) {
+        let mut guarded = lock(&self.guard);
+        change(guarded.leases.ports.entry(wwpn).or_default());
+        if lock(&self.state).claims.contains_key(&wwpn) {
+            let message = guarded.leases.port_message(wwpn);
+            guarded.send(message);
         }
     }
 
@@ -85,15 +125,15 @@ impl NpivPorts {
         if ended { Ok(()) } else { Err(Problem::PreviousLease) }
     }
 
-    /// Succeeds if the lease is live and a guard is running.
-    pub(super) fn ensure_guard(&self) -> Result<(), Problem> {
-        let (guard, lease_end) = &mut *lock(&self.guard);
+    /// Succeeds if the port's lease is live and a guard is running.
+    pub(super) fn ensure_guard(&self, wwpn: Wwn) -> Result<(), Problem> {
+        let Guarded { guard, leases } = &mut *lock(&self.guard);
         if guard.is_none() {
             let mut command = (self.guard_command)();
             command.arg(&self.directory);
-            *guard = Some(Guard::spawn(command, *lease_end).map_err(failed("start the guard process"))?);
+            *guard = Some(Guard::spawn(command, leases).map_err(failed("start the guard process"))?);
         }
-        if monotonic_ns() < *lease_end { Ok(()) } else { Err(Problem::Closed) }
+        if monotonic_ns() < leases.end_of(wwpn) { Ok(()) } else { Err(Problem::Closed) }
     }
 
     /// `None` while an earlier session's port exists.
@@ -117,7 +157,9 @@ impl Claim {
         if port.find().is_some() {
             return Err(failed("create the port")(io::Error::other("another program uses this WWPN on the HBA")));
         }
-        self.ports.ensure_guard()?;
+        self.ports.ensure_guard(self.wwpn)?;
+        // The guard must know this lease before it finds the record.
+        self.ports.change_lease(self.wwpn, |_| {});
         let recorded = fs::create_dir_all(directory).and_then(|()| fs::write(port.record(directory), ""));
         recorded.map_err(failed("record the port for the guard process"))?;
         self.created = Some(port);

@@ -22,6 +22,8 @@ pub enum Problem {
     FabricFull,
     #[error("waiting for the previous home's lease to end")]
     PreviousLease,
+    #[error("a takeover needs a quorum on a fabric where the second login wins")]
+    NeedsQuorum,
     #[error(
         "the fabric has not accepted the login (port state: {0}); if the previous home is hung, power it off or disable \
          its switch port; otherwise check the switch port's login limit"

@@ -1,6 +1,7 @@
 //! A session that first ends the same identity's sessions at other portal groups, by a login and a logout at each. If a
 //! group is unreachable, the session waits: a former home may be logged in there and send its remaining commands until
-//! its lease ends, and the array may still execute the commands that it has received.
+//! its lease ends, and the array may still execute the commands that it has received. A stand-in cannot wait for that
+//! lease, so its login fails instead.
 
 use std::os::fd::{AsFd, BorrowedFd};
 
@@ -12,12 +13,15 @@ use super::engine::{Event, Failure};
 use super::login::{LoginError, LoginRefusal};
 use super::portals::{Former, Portals};
 use super::session::{IscsiSession, cannot_wait};
-use crate::san::{NotTaken, Refused, Report, Session, SessionEnd, Tag};
+use crate::san::{NotTaken, Refused, Report, STILL_RUNNING, Session, SessionEnd, Tag};
 use crate::scsi::{Command, TaskManagement};
 
 /// A portal has at least so long to take a connection. The login itself has its usual time, since an array may hold it
 /// back until the former session's commands have ended. Where that has been waited for before, the first answer too must come in this time.
 const CONNECTS_WITHIN: Nanos = 250_000_000;
+
+/// Longer than the wait for any lease. It limits only a stand-in.
+const LONGEST_CONNECT: Nanos = 70_000_000_000;
 
 /// Each poll asks all connections, so their tokens are alike.
 const ANY: u64 = 0;
@@ -55,6 +59,11 @@ impl SessionAfterFormer {
     fn end_former(&mut self, now: Nanos) -> Result<Option<IscsiSession>, SessionEnd> {
         let Phase::Former(former) = &mut self.phase else { return Ok(None) };
         former.poll(&self.portals, now);
+        if former.until == STILL_RUNNING {
+            let problem =
+                "without a quorum, a takeover must end the home's session at every portal, and one is unreachable";
+            return Err(SessionEnd::Unavailable(problem.to_owned()));
+        }
         former.again.retain(|it| it.until > Some(now));
         if former.logins.is_empty()
             && let Some(next) = former.again.pop()
@@ -137,7 +146,7 @@ impl FormerLogin {
         let connection = Connection::open(Endpoint { portal: former.portal, ..endpoint.clone() }, now);
         let connection = connection.map_err(|error| cannot_wait(&error))?;
         epoll.add(&connection.fd(), ANY).map_err(|error| cannot_wait(&error))?;
-        let connect_until = former.until.unwrap_or(now).max(now + CONNECTS_WITHIN);
+        let connect_until = former.until.unwrap_or(now).clamp(now + CONNECTS_WITHIN, now + LONGEST_CONNECT);
         Ok(Self { former, connection, logged_in: false, is_last_try: false, connect_until })
     }
 

@@ -11,7 +11,7 @@ use twinrail_proto::grpc::v1;
 
 use super::application::{self, Mount, read_mounts, write_mounts};
 use super::{Pool, Vhba, Vnic, each, is_default, own_or_none, read};
-use crate::cluster_file::values::RestartLimit;
+use crate::cluster_file::values::{Grace, RestartLimit};
 use crate::failure::Failure;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -45,6 +45,8 @@ pub struct Template {
     pub spare_old_server: bool,
     #[serde(skip_serializing_if = "is_default")]
     pub maintenance: bool,
+    #[serde(skip_serializing_if = "is_default")]
+    pub quorum_grace: Option<Grace>,
 }
 
 fn is_initial(mode: &TemplateMode) -> bool {
@@ -61,7 +63,7 @@ impl Template {
     /// A copied template without adapters.
     pub fn of_application(application: Application) -> Self {
         let Application { mounts, service, on_server_loss, spare_labels, vm, recovery } = application;
-        let Recovery { on_failure, max_restarts, apart, spare_old_server, maintenance } = recovery;
+        let Recovery { on_failure, max_restarts, apart, spare_old_server, maintenance, quorum_grace } = recovery;
         Self {
             description: String::new(),
             mode: TemplateMode::Initial,
@@ -77,6 +79,7 @@ impl Template {
             apart,
             spare_old_server,
             maintenance,
+            quorum_grace: quorum_grace.map(Grace),
         }
     }
 
@@ -96,6 +99,7 @@ impl Template {
             apart,
             spare_old_server,
             maintenance,
+            quorum_grace,
         } = self;
         Application {
             mounts: read_mounts(mount),
@@ -109,6 +113,7 @@ impl Template {
                 apart: apart.clone(),
                 spare_old_server: *spare_old_server,
                 maintenance: *maintenance,
+                quorum_grace: quorum_grace.map(|Grace(grace)| grace),
             },
         }
     }
@@ -129,6 +134,7 @@ impl Template {
             apart,
             spare_old_server,
             maintenance,
+            quorum_grace,
         } = write_application(&self.application());
         Ok(v1::Template {
             name: String::new(),
@@ -145,6 +151,7 @@ impl Template {
             apart,
             spare_old_server,
             maintenance,
+            quorum_grace,
             etag: String::new(),
             create_time: None,
             update_time: None,
@@ -168,6 +175,7 @@ impl Template {
             apart,
             spare_old_server,
             maintenance,
+            quorum_grace,
             etag: _,
             create_time: _,
             update_time: _,
@@ -188,6 +196,7 @@ impl Template {
             apart,
             spare_old_server,
             maintenance,
+            quorum_grace,
         };
         Ok(Self {
             description,
@@ -231,6 +240,8 @@ pub struct Profile {
     pub spare_old_server: Option<bool>,
     #[serde(skip_serializing_if = "is_default")]
     pub maintenance: Option<bool>,
+    #[serde(skip_serializing_if = "is_default")]
+    pub quorum_grace: Option<Grace>,
 }
 
 impl Profile {
@@ -250,6 +261,7 @@ impl Profile {
             apart,
             spare_old_server,
             maintenance,
+            quorum_grace,
         } = self;
         Application {
             mounts: read_mounts(mount),
@@ -263,13 +275,14 @@ impl Profile {
                 apart: apart.clone(),
                 spare_old_server: spare_old_server.unwrap_or_default(),
                 maintenance: maintenance.unwrap_or_default(),
+                quorum_grace: quorum_grace.map(|Grace(grace)| grace),
             },
         }
     }
 
     pub fn with_application(self, application: Application) -> Self {
         let Application { mounts, service, on_server_loss, spare_labels, vm, recovery } = application;
-        let Recovery { on_failure, max_restarts, apart, spare_old_server, maintenance } = recovery;
+        let Recovery { on_failure, max_restarts, apart, spare_old_server, maintenance, quorum_grace } = recovery;
         Self {
             description: self.description,
             template: self.template,
@@ -285,6 +298,7 @@ impl Profile {
             apart,
             spare_old_server: spare_old_server.then_some(true),
             maintenance: maintenance.then_some(true),
+            quorum_grace: quorum_grace.map(Grace),
         }
     }
 
@@ -300,6 +314,7 @@ impl Profile {
             apart,
             spare_old_server,
             maintenance,
+            quorum_grace,
         } = write_application(&self.application());
         Ok(v1::Profile {
             name: String::new(),
@@ -316,6 +331,7 @@ impl Profile {
             apart,
             spare_old_server,
             maintenance,
+            quorum_grace,
             stopped: false,
             binding: None,
             application: None,
@@ -344,6 +360,7 @@ impl Profile {
             apart,
             spare_old_server,
             maintenance,
+            quorum_grace,
             stopped: _,
             binding: _,
             application: _,
@@ -365,6 +382,7 @@ impl Profile {
             apart,
             spare_old_server,
             maintenance,
+            quorum_grace,
         };
         let mut entry = Self::default().with_application(application::describe(fields)?);
         entry.description = description;

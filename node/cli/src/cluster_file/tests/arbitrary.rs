@@ -60,8 +60,9 @@ fn vnic() -> impl Strategy<Value = Vnic> {
 
 fn recovery() -> impl Strategy<Value = Recovery> {
     let on_failure = prop_oneof![Just(OnFailure::Nothing), Just(OnFailure::Restart), Just(OnFailure::Move)];
-    let parts = (on_failure, of(1u32..=100), of(name()), any::<bool>(), any::<bool>());
-    parts.prop_map(|(on_failure, max_restarts, apart, spare_old_server, maintenance)| Recovery {
+    let parts = (on_failure, of(1u32..=100), of(name()), any::<bool>(), any::<bool>(), of(0u32..=1_000_000));
+    parts.prop_map(|(on_failure, max_restarts, apart, spare_old_server, maintenance, grace)| Recovery {
+        quorum_grace: grace.map(|seconds| seconds.try_into().unwrap()),
         on_failure,
         max_restarts,
         apart,

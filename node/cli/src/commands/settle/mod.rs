@@ -365,10 +365,10 @@ fn progress(profile: &v1::Profile, goal: &Goal) -> Progress {
     match (&profile.binding, goal) {
         (None, Goal::Nowhere) => Progress::There,
         (Some(it), Goal::Nowhere) if releasing(it) && it.target.is_empty() => {
-            Progress::Missing(application::departure(profile, &short(&it.server)))
+            Progress::Missing(departure(profile, &short(&it.server)))
         }
         (Some(it), Goal::On(server)) if releasing(it) && it.target == *server => {
-            Progress::Missing(application::departure(profile, &short(&it.server)))
+            Progress::Missing(departure(profile, &short(&it.server)))
         }
         (Some(it), Goal::On(server)) if !releasing(it) && it.server == *server => {
             let server = short(server);
@@ -377,6 +377,13 @@ fn progress(profile: &v1::Profile, goal: &Goal) -> Progress {
             application::failure(profile, &server).map(Progress::Failed).or(missing).unwrap_or(Progress::There)
         }
         _ => application::automatic_move(profile).unwrap_or_else(|| overtaken(profile)),
+    }
+}
+
+fn departure(profile: &v1::Profile, server: &str) -> String {
+    match &profile.outage {
+        Some(outage) if outage.reason() == v1::Reason::WaitingForGrace => outage.text.clone(),
+        _ => application::departure(profile, server),
     }
 }
 

@@ -179,6 +179,8 @@ impl World {
             fenced_by: FencedBy::LunReset,
             credits: TargetConfig::DEFAULT_CREDITS,
             letting_go: false,
+            follows_server: false,
+            is_stand_in: false,
             mask: BTreeSet::new(),
         }
     }

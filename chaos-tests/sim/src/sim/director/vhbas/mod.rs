@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use twinrail_control::{Admitted, Event as ControlEvent};
 use twinrail_failover::Moment;
-use twinrail_failover::takeover::{Assignment, Event, FencedBy, Heard, Identity, LoginNumber, Takeover};
+use twinrail_failover::takeover::{Assignment, Event, FencedBy, Heard, Identity, LoginNumber, Stay, Takeover};
 use twinrail_proto::domain::{AdapterId, Epoch, TrafficState as Bound, Wwn};
 
 use super::Director;
@@ -41,6 +41,8 @@ struct Wanted {
     server: u8,
     wwpn: Wwn,
     letting_go: bool,
+    follows_server: bool,
+    is_stand_in: bool,
 }
 
 #[derive(Debug)]
@@ -87,7 +89,6 @@ impl Director {
             self.drop_session(adapter, ctx);
             self.vhbas.homes.remove(&adapter);
         }
-        let live = self.lease.lives(self.now(ctx));
         for (adapter, wanted) in wanted {
             let before = self.vhbas.homes.get_mut(&adapter).map(|it| std::mem::replace(&mut it.wanted, wanted));
             match before {
@@ -96,12 +97,12 @@ impl Director {
                 Some(before) if before.epoch == wanted.epoch && before.letting_go && !wanted.letting_go => {
                     self.drop_session(adapter, ctx);
                     self.vhbas.homes.insert(adapter, Home::new(wanted));
-                    self.set_vhba_lease(adapter, live, ctx);
+                    self.follow_vhba_lease(adapter, ctx);
                 }
                 Some(_) => {}
                 None => {
                     self.vhbas.homes.insert(adapter, Home::new(wanted));
-                    self.set_vhba_lease(adapter, live, ctx);
+                    self.follow_vhba_lease(adapter, ctx);
                 }
             }
             self.follow_vhba(adapter, wanted, ctx);
@@ -117,20 +118,29 @@ impl Director {
                 Bound::Idle => continue,
             };
             let Some(server) = ctx.names.server(server) else { continue };
-            for vhba in profile.vhbas.values().filter(|it| it.home.director.as_ref() == Some(&self.name)) {
-                let epoch = seen_epoch(vhba.home.epoch, ctx);
-                wanted.insert(vhba.id, Wanted { epoch, server, wwpn: vhba.wwpn, letting_go });
+            let follows_server = !self.state.possible_grace(profile).is_none();
+            for vhba in profile.vhbas.values() {
+                let is_stand_in = vhba.home.director.as_ref() != Some(&self.name);
+                if !is_stand_in || self.driver.core.stand_ins().get(&vhba.id) == Some(&vhba.home.epoch) {
+                    let (epoch, wwpn) = (seen_epoch(vhba.home.epoch, ctx), vhba.wwpn);
+                    wanted.insert(vhba.id, Wanted { epoch, server, wwpn, letting_go, follows_server, is_stand_in });
+                }
             }
         }
         wanted
     }
 
     fn follow_vhba(&mut self, adapter: AdapterId, wanted: Wanted, ctx: &mut Context) {
-        let Wanted { epoch, server, wwpn, letting_go } = wanted;
+        let Wanted { epoch, server, wwpn, letting_go, follows_server, is_stand_in } = wanted;
+        if follows_server {
+            self.tell_vhba(adapter, Event::FollowServer, ctx);
+        }
         if letting_go {
             return self.tell_vhba(adapter, Event::LetGo(epoch), ctx);
         }
-        ctx.observe(&Observation::TableCarries { director: self.me, adapter, epoch, server });
+        if !is_stand_in {
+            ctx.observe(&Observation::TableCarries { director: self.me, adapter, epoch, server });
+        }
         let identity = Identity { wwpn, session: [1; 6] };
         let fenced_by = FencedBy::LunReset;
         let assignment = Assignment { epoch, identity, fenced_by };
@@ -142,10 +152,9 @@ impl Director {
         if self.lease.waits(now) {
             return;
         }
-        let live = self.lease.lives(now);
         let adapters: Vec<AdapterId> = self.vhbas.homes.keys().copied().collect();
         for &adapter in &adapters {
-            self.set_vhba_lease(adapter, live, ctx);
+            self.follow_vhba_lease(adapter, ctx);
         }
         for waiting in std::mem::take(&mut self.vhbas.waiting) {
             match waiting {
@@ -177,7 +186,16 @@ impl Director {
         self.control(ControlEvent::Admitted(admitted.collect()), ctx);
     }
 
-    fn set_vhba_lease(&mut self, adapter: AdapterId, live: bool, ctx: &mut Context) {
+    fn has_vhba_lease(&self, adapter: AdapterId, ctx: &Context) -> bool {
+        let Some(Home { wanted, .. }) = self.vhbas.homes.get(&adapter) else { return false };
+        let now = self.now(ctx);
+        let has_own =
+            self.lease.vhbas.get(&adapter).is_some_and(|(epoch, until)| *epoch == wanted.epoch && now < *until);
+        self.lease.lives(now) && (has_own || self.lease.has_quorum_lease(now) && !wanted.is_stand_in)
+    }
+
+    fn follow_vhba_lease(&mut self, adapter: AdapterId, ctx: &mut Context) {
+        let live = self.has_vhba_lease(adapter, ctx);
         let Some(home) = self.vhbas.homes.get_mut(&adapter) else { return };
         if std::mem::replace(&mut home.lease, live) != live {
             self.tell_vhba(adapter, if live { Event::LeaseLive } else { Event::LeaseLapsed }, ctx);
@@ -185,12 +203,19 @@ impl Director {
     }
 
     /// A lease was granted that had been asked for then, and what its round found committed is in the table.
-    pub(super) fn vhbas_granted(&mut self, asked_at: Moment, ctx: &mut Context) {
+    /// `covers` is asked about each vHBA, and is told whether this director stands in for its home.
+    pub(super) fn vhbas_granted(
+        &mut self,
+        asked_at: Moment,
+        covers: impl Fn((AdapterId, Epoch), bool) -> bool,
+        ctx: &mut Context,
+    ) {
         self.tick_vhbas(ctx);
         let adapters: Vec<AdapterId> = self.vhbas.homes.keys().copied().collect();
         for adapter in adapters {
             let Some(home) = self.vhbas.homes.get_mut(&adapter) else { continue };
-            if let Some((number, _)) = home.question.take_if(|(_, at)| *at < asked_at) {
+            let is_covered = covers((adapter, home.wanted.epoch), home.wanted.is_stand_in);
+            if let Some((number, _)) = home.question.take_if(|(_, at)| is_covered && *at < asked_at) {
                 self.tell_vhba(adapter, Event::Confirmed { number }, ctx);
             }
         }
@@ -232,7 +257,13 @@ impl Director {
         let (DiskMessage::Attach { adapter, epoch, .. } | DiskMessage::Command { adapter, epoch, .. }) = message else {
             return;
         };
-        let may_carry = self.may_carry(ctx);
+        let is_own = |home: &Home| (home.wanted.epoch, home.wanted.server) == (epoch, server);
+        if let DiskMessage::Attach { incarnation, .. } = message
+            && self.vhbas.homes.get(&adapter).is_some_and(is_own)
+        {
+            self.tell_vhba(adapter, Event::Attaching(Stay(incarnation)), ctx);
+        }
+        let may_carry = ctx.has(Bug::NoLease) || self.has_vhba_lease(adapter, ctx);
         let Some(home) = self.vhbas.homes.get_mut(&adapter) else { return };
         let right = home.wanted.epoch == epoch && (home.wanted.server == server || ctx.has(Bug::NoIsolation));
         let Some(session) = home.session.as_mut().filter(|_| right && home.admitted.is_some() && may_carry) else {
@@ -270,7 +301,7 @@ impl Director {
         session.executions.insert(command.order, None);
         let connection = Connection { director, life, adapter, number: session.number };
         let Wanted { epoch, server, .. } = home.wanted;
-        ctx.observe(&Observation::Acted { director });
+        ctx.observe(&Observation::Acted { director, adapter });
         san::send(connection, Request::Command { epoch, server, command }, ctx);
     }
 }

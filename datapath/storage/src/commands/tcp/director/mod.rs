@@ -12,6 +12,7 @@ use twinrail_datapath::Nanos;
 use twinrail_datapath::auth::Keyring;
 use twinrail_datapath_sys::{Epoll, Events, set_backlog};
 use twinrail_proto::domain::{AdapterId, Epoch, Name, Rail, RailAddresses};
+use twinrail_proto::rail::Incarnation;
 use twinrail_proto::rail::command::{Body, CommandError, Head, RefusalCause, Refused};
 
 use super::opening::Opening;
@@ -83,6 +84,16 @@ impl Refusals {
     }
 }
 
+/// A server's request to attach, whether or not a target exists or admits it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Attaching {
+    pub adapter: AdapterId,
+    pub epoch: Epoch,
+    /// The server that has the connection's source address.
+    pub server: Name,
+    pub incarnation: Incarnation,
+}
+
 struct Connection {
     wire: Wire,
     peer: Name,
@@ -116,6 +127,8 @@ pub struct TcpTargets {
     targets: BTreeMap<AdapterId, Target>,
     /// To which something happened: the next turn asks them what follows.
     touched: BTreeSet<AdapterId>,
+    /// The requests of the last turn.
+    attaching: Vec<Attaching>,
     /// When targets want to be asked though nothing happens to them.
     deadlines: Deadlines<AdapterId>,
     /// Bytes of commands that are held for all servers together.
@@ -159,6 +172,7 @@ impl TcpTargets {
             events,
             targets: BTreeMap::new(),
             touched: BTreeSet::new(),
+            attaching: Vec::new(),
             deadlines: Deadlines::default(),
             held: 0,
             deepest: 0,
@@ -228,6 +242,12 @@ impl TcpTargets {
         std::mem::take(&mut self.deepest)
     }
 
+    /// The requests to attach of the last turn. A server sends commands only after the answer, so none of them has been
+    /// read before the next turn.
+    pub fn take_attaching(&mut self) -> Vec<Attaching> {
+        std::mem::take(&mut self.attaching)
+    }
+
     /// Readable when a turn would do something.
     pub fn fd(&self) -> BorrowedFd<'_> {
         self.epoll.as_fd()
@@ -240,6 +260,7 @@ impl TcpTargets {
 
     /// Does what can be done now. Adds what the owner of the targets has to know to `news`.
     pub fn turn(&mut self, now: Nanos, news: &mut Vec<(AdapterId, News)>) -> io::Result<()> {
+        self.attaching.clear();
         self.wake_listeners(now)?;
         self.epoll.wait(&mut self.events, NO_TIME)?;
         let ready: Vec<u64> = self.events.iter().map(|it| it.token).collect();
@@ -351,6 +372,15 @@ impl TcpTargets {
         let Some(connection) = self.connections.get_mut(&link) else { return };
         let adapter = *connection.adapter.get_or_insert(parcel.head.adapter);
         self.touched.insert(adapter);
+        if let Body::Attach(attach) = &parcel.head.body {
+            let server = connection.peer.clone();
+            self.attaching.push(Attaching {
+                adapter,
+                epoch: parcel.head.epoch,
+                server,
+                incarnation: attach.incarnation,
+            });
+        }
         let Some(target) = self.targets.get_mut(&adapter) else {
             let refused = Refused { cause: RefusalCause::NotHome, known: Epoch(0) };
             let head = Head { body: Body::Refused(refused), ..parcel.head };

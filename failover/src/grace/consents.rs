@@ -1,0 +1,156 @@
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use twinrail_proto::domain::{AdapterId, Name, Revision};
+
+use super::{Consent, Request};
+use crate::Moment;
+use crate::agent::{Assignment, Phase, Route};
+
+/// How long a vHBA's director must have been unable to serve before the server leaves it. Each move costs a LUN reset.
+pub const LEAVE_AFTER: Duration = Duration::from_millis(300);
+
+/// How long the home must have been able to serve before a vHBA returns to it from a stand-in.
+pub const RETURN_AFTER: Duration = Duration::from_millis(500);
+
+/// A server's side of the grace: it answers requests for server leases, and chooses the director of each vHBA.
+///
+/// ```text
+///             the home cannot serve, and a successor requests a server lease
+///   at home ────────────────────────────────────────────────────────────────▶ at a stand-in ──┐ it cannot serve,
+///      ▲                                                                         │      ▲     │ and another
+///      └──────── the home can serve again, or a commit has made a new epoch ─────┘      └─────┘ candidate asks
+/// ```
+///
+/// A director *can serve* while it is reachable, and either has a quorum lease or requests server leases. A director
+/// that was restarted without a quorum does neither.
+#[derive(Clone, Debug, Default, Hash)]
+pub struct Consents {
+    /// The active profiles of the last accepted assignment.
+    profiles: BTreeMap<Name, Revision>,
+    vhbas: BTreeMap<AdapterId, Vhba>,
+    directors: BTreeMap<Name, Director>,
+}
+
+#[derive(Clone, Debug, Hash)]
+struct Vhba {
+    profile: Name,
+    route: Route,
+    successors: Vec<Name>,
+    stand_in: Option<Name>,
+}
+
+#[derive(Clone, Copy, Debug, Default, Hash)]
+struct Director {
+    has_quorum_lease: bool,
+    /// Until this time, its last request shows that it can serve.
+    asks_until: Moment,
+    /// Since when it can serve without a break.
+    serves_since: Moment,
+    /// When it last lost its quorum lease or its paths.
+    failed_at: Moment,
+}
+
+impl Director {
+    fn can_serve(&self, now: Moment) -> bool {
+        self.has_quorum_lease || now < self.asks_until
+    }
+
+    fn has_served_for(&self, time: Duration, now: Moment) -> bool {
+        self.can_serve(now) && now >= self.serves_since + time
+    }
+
+    fn has_failed_for(&self, time: Duration, now: Moment) -> bool {
+        !self.can_serve(now) && now >= self.failed_at.max(self.asks_until) + time
+    }
+
+    /// Call this before a change that lets it serve.
+    fn resume(&mut self, now: Moment) {
+        if !self.can_serve(now) {
+            self.serves_since = now;
+        }
+    }
+}
+
+impl Consents {
+    /// Follows an assignment that the agent has accepted. A choice lasts as long as its epoch.
+    pub fn on_assignment(&mut self, assignment: &Assignment, is_vhba: impl Fn(AdapterId) -> bool) {
+        let active = assignment.profiles.iter().filter(|profile| profile.phase == Phase::Active);
+        self.profiles = active.clone().map(|profile| (profile.profile.clone(), profile.revision)).collect();
+        let mut before = std::mem::take(&mut self.vhbas);
+        for profile in active {
+            for adapter in profile.adapters.iter().filter(|adapter| is_vhba(adapter.adapter)) {
+                let stand_in = before.remove(&adapter.adapter).filter(|known| known.route == adapter.route);
+                let vhba = Vhba {
+                    profile: profile.profile.clone(),
+                    route: adapter.route.clone(),
+                    successors: adapter.successors.clone(),
+                    stand_in: stand_in.and_then(|known| known.stand_in),
+                };
+                self.vhbas.insert(adapter.adapter, vhba);
+            }
+        }
+    }
+
+    /// Records what a director reports about its quorum lease.
+    pub fn on_quorum_lease(&mut self, director: &Name, has_lease: bool, now: Moment) {
+        let director = self.directors.entry(director.clone()).or_default();
+        director.resume(now);
+        if std::mem::replace(&mut director.has_quorum_lease, has_lease) && !has_lease {
+            director.failed_at = now;
+        }
+    }
+
+    /// Records that both paths to a director are down. What it has reported no longer counts.
+    pub fn on_unreachable(&mut self, director: &Name, now: Moment) {
+        self.directors.insert(director.clone(), Director { failed_at: now, ..Director::default() });
+    }
+
+    /// Answers a request. It may move vHBAs to the requesting director: see [`Self::stand_in`].
+    pub fn on_request(&mut self, from: &Name, request: &Request, lease: Duration, now: Moment) -> Consent {
+        let director = self.directors.entry(from.clone()).or_default();
+        director.resume(now);
+        director.asks_until = now + lease;
+        self.tick(now);
+        let mut profiles = request.profiles.clone();
+        profiles.retain(|name, revision| self.profiles.get(name) == Some(revision));
+        let mut consent = Consent { asked_at: request.asked_at, profiles, vhbas: Default::default() };
+        for (adapter, vhba) in self.vhbas.iter_mut().filter(|(_, vhba)| consent.profiles.contains_key(&vhba.profile)) {
+            let has_failed =
+                |name: &Name| self.directors.get(name).is_none_or(|it| it.has_failed_for(LEAVE_AFTER, now));
+            let is_home = vhba.route.home.as_ref() == Some(from);
+            if vhba.director().is_some_and(has_failed) && (is_home || vhba.successors.contains(from)) {
+                vhba.stand_in = (!is_home).then(|| from.clone());
+            }
+            if vhba.director() == Some(from) {
+                consent.vhbas.insert(*adapter);
+            }
+        }
+        consent
+    }
+
+    /// Returns vHBAs to the homes that can serve again. Call it regularly, because a stand-in may stop asking.
+    pub fn tick(&mut self, now: Moment) {
+        for vhba in self.vhbas.values_mut() {
+            let home = vhba.route.home.as_ref().and_then(|home| self.directors.get(home));
+            if home.is_some_and(|home| home.has_served_for(RETURN_AFTER, now)) {
+                vhba.stand_in = None;
+            }
+        }
+    }
+
+    /// The successor that gets the vHBA's commands instead of the home of this route.
+    pub fn stand_in(&self, adapter: AdapterId, route: &Route) -> Option<&Name> {
+        self.vhbas.get(&adapter).filter(|vhba| vhba.route == *route)?.stand_in.as_ref()
+    }
+
+    pub fn stand_ins(&self) -> impl Iterator<Item = (AdapterId, &Name)> {
+        self.vhbas.iter().filter_map(|(adapter, vhba)| Some((*adapter, vhba.stand_in.as_ref()?)))
+    }
+}
+
+impl Vhba {
+    fn director(&self) -> Option<&Name> {
+        self.stand_in.as_ref().or(self.route.home.as_ref())
+    }
+}

@@ -1,0 +1,43 @@
+//! The agent's reaction to paths that go up or down.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use twinrail_datapath::Machine;
+use twinrail_proto::domain::{Name, Rail};
+
+use super::Runner;
+use crate::clock;
+use crate::link::PathTable;
+
+impl Runner {
+    pub(super) fn look_at_paths(&mut self) {
+        let states = self.datapath.paths();
+        let mut up = BTreeSet::new();
+        for state in states.iter().filter(|it| it.up) {
+            if let Machine::Director(name) = &state.peer {
+                up.insert((name.clone(), state.rail));
+            }
+        }
+        let table = Arc::new(PathTable::new(states));
+        let low_mtus = table.mtu_problems();
+        self.path_table.send_replace(table);
+        let changes: Vec<(Name, Rail)> = self.up.symmetric_difference(&up).cloned().collect();
+        self.met.extend(up.iter().cloned());
+        self.up = up;
+        for (director, rail) in changes {
+            let now_up = self.up.contains(&(director.clone(), rail));
+            if !self.path_table.borrow().alive(&Machine::Director(director.clone())) {
+                self.consents.on_unreachable(&director, clock::now());
+            }
+            let effects = self.agent.on_path(&director, rail, now_up, clock::now());
+            self.act(effects);
+            self.follow_vhbas();
+        }
+        if self.low_mtus != low_mtus {
+            self.low_mtus = low_mtus;
+            self.follow_vhbas();
+            self.report_network();
+        }
+    }
+}

@@ -1,0 +1,200 @@
+//! The quorum grace: its setting, and what each director may still believe it to be.
+//!
+//! A director that is cut off keeps the state that it had, so a lower grace counts for it only once it is known to have
+//! applied the change. An operator's confirmation that a machine is off ends the uncertainty at once. The leader removes
+//! both kinds of record with [`Operation::SettleGrace`].
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+use twinrail_proto::domain::{
+    AdminState, Director, DirectorId, DirectorRole, Name, Profile, QuorumGrace, ResourceKey, ResourceKind, Revision,
+    Server,
+};
+
+use super::draft::Changes;
+use super::stored_resource::StoredResource;
+use super::{Operation, State};
+
+/// It is not part of any resource, so it changes no etag and causes no event.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub(super) struct GraceRecord {
+    cluster: QuorumGrace,
+    former: BTreeMap<DirectorId, FormerGrace>,
+    /// The machines that are confirmed off, each with the revision of the confirmation. They get and give no grace.
+    directors_off: BTreeMap<DirectorId, Revision>,
+    servers_off: BTreeMap<Name, Revision>,
+    /// The last change of this record.
+    revision: Revision,
+}
+
+/// The longest grace and lease that a director may be using if it has not applied `revision`. They count for all
+/// profiles.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct FormerGrace {
+    pub grace: QuorumGrace,
+    /// 0 if the lease was not shortened.
+    pub lease_ms: u64,
+    pub revision: Revision,
+}
+
+impl GraceRecord {
+    pub fn is_empty(&self) -> bool {
+        *self == Self::default()
+    }
+}
+
+/// A drained director or a witness has no grace, so that it can be stopped or removed without a confirmation.
+fn has_grace(director: &Director) -> bool {
+    director.admin_state == AdminState::Enabled && director.role != DirectorRole::Witness
+}
+
+impl State {
+    /// The cluster's setting.
+    pub fn quorum_grace(&self) -> QuorumGrace {
+        self.record.grace.cluster
+    }
+
+    pub fn grace_of(&self, profile: &Profile) -> QuorumGrace {
+        profile.application.quorum_grace(self.quorum_grace())
+    }
+
+    /// The longest grace of the cluster or of a deployed profile.
+    pub fn longest_grace(&self) -> QuorumGrace {
+        let deployed = self.profiles().values().filter(|profile| profile.value.binding.is_some());
+        deployed.map(|profile| self.grace_of(&profile.value)).fold(self.quorum_grace(), Ord::max)
+    }
+
+    /// The part of `grace` that a director with this state may use.
+    pub fn grace_at(&self, director: &Director, grace: QuorumGrace) -> QuorumGrace {
+        let is_off = self.record.grace.directors_off.contains_key(&director.id);
+        if has_grace(director) && !is_off { grace } else { QuorumGrace::NONE }
+    }
+
+    /// Like [`Self::grace_at`], but for a director that may have an older state.
+    pub fn possible_grace_at(&self, director: &Director, grace: QuorumGrace) -> QuorumGrace {
+        self.grace_at(director, grace).max(self.former_grace(director).unwrap_or_default().grace)
+    }
+
+    /// The longest grace that any director may be using for this profile.
+    pub fn possible_grace(&self, profile: &Profile) -> QuorumGrace {
+        let grace = self.grace_of(profile);
+        let at_each = self.directors().values().map(|director| self.possible_grace_at(&director.value, grace));
+        at_each.max().unwrap_or_default()
+    }
+
+    pub fn former_grace(&self, director: &Director) -> Option<FormerGrace> {
+        self.record.grace.former.get(&director.id).copied()
+    }
+
+    /// The longest earlier lease that a director may still be using for its server leases.
+    pub fn former_lease_ms(&self) -> Option<u64> {
+        self.record.grace.former.values().map(|former| former.lease_ms).max().filter(|lease_ms| *lease_ms > 0)
+    }
+
+    /// The revision at which an operator confirmed that the director is off, unless it has returned since.
+    pub fn director_off_since(&self, director: &Director) -> Option<Revision> {
+        self.record.grace.directors_off.get(&director.id).copied()
+    }
+
+    /// The same for servers.
+    pub fn servers_off(&self) -> &BTreeMap<Name, Revision> {
+        &self.record.grace.servers_off
+    }
+
+    /// Changes whenever one of the results above does without an event.
+    pub fn grace_revision(&self) -> Revision {
+        self.record.grace.revision
+    }
+
+    /// The directors other than `own` that may be serving profiles without a quorum.
+    pub fn others_with_grace(&self, own: DirectorId) -> Vec<Name> {
+        let longest = self.longest_grace();
+        let others = self.directors().values().map(|director| &director.value).filter(|director| director.id != own);
+        let with_grace = others.filter(|director| !self.possible_grace_at(director, longest).is_none());
+        with_grace.map(|director| director.name.clone()).collect()
+    }
+
+    /// Records the confirmation that a recovery or a restore has required.
+    pub(crate) fn confirm_others_off(&mut self, own: DirectorId) {
+        for name in self.others_with_grace(own) {
+            self.confirm_off(&Director::key(&name), self.revision());
+        }
+    }
+
+    /// Must run before the tables and the timing are changed.
+    pub(super) fn commit_grace(&mut self, operation: &Operation, changes: &Changes) {
+        let before = self.record.grace.clone();
+        self.note_reductions(changes);
+        self.record.grace.cluster = changes.extras.quorum_grace.unwrap_or(before.cluster);
+        match operation {
+            Operation::ConfirmOff { machine } => self.confirm_off(machine, changes.revision),
+            Operation::SettleGrace { directors, servers } => self.record.grace.settle(directors, servers),
+            _ => {}
+        }
+        let record = &mut self.record.grace;
+        if let Some(removed) = changes.extras.retired_director {
+            record.former.remove(&removed);
+            record.directors_off.remove(&removed);
+        }
+        let servers = Server::overlay(&changes.overlays);
+        record.servers_off.retain(|name, _| !matches!(servers.get(name), Some(None)));
+        if *record != before {
+            record.revision = changes.revision;
+        }
+    }
+
+    fn note_reductions(&mut self, changes: &Changes) {
+        let lease_ms = self.timing().unwrap_or_default().lease_ms;
+        let is_lease_shortened = changes.extras.timing.is_some_and(|timing| timing.lease_ms < lease_ms);
+        let reduced = if is_lease_shortened { self.longest_grace() } else { self.longest_reduced(changes) };
+        let edited = Director::overlay(&changes.overlays);
+        if reduced.is_none() && edited.is_empty() {
+            return;
+        }
+        let mut reductions = Vec::new();
+        for (name, director) in self.directors() {
+            let loses_all = matches!(edited.get(name), Some(Some(after)) if !has_grace(after));
+            let grace = self.grace_at(&director.value, if loses_all { self.longest_grace() } else { reduced });
+            reductions.extend((!grace.is_none()).then_some((director.value.id, grace)));
+        }
+        for (director, grace) in reductions {
+            let former = self.record.grace.former.entry(director).or_default();
+            former.grace = former.grace.max(grace);
+            former.lease_ms = former.lease_ms.max(if is_lease_shortened { lease_ms } else { 0 });
+            former.revision = changes.revision;
+        }
+    }
+
+    /// The longest grace, of the cluster or of a deployed profile, that a command reduces.
+    fn longest_reduced(&self, changes: &Changes) -> QuorumGrace {
+        let of_cluster = changes.extras.quorum_grace.map(|after| (self.quorum_grace(), after));
+        let of_profiles = Profile::overlay(&changes.overlays).iter().filter_map(|(name, after)| {
+            let before = self.profiles().get(name).filter(|before| before.value.binding.is_some())?;
+            Some((self.grace_of(&before.value), self.grace_of(after.as_ref()?)))
+        });
+        let reduced = of_profiles.chain(of_cluster).filter(|(before, after)| after < before);
+        reduced.map(|(before, _)| before).max().unwrap_or_default()
+    }
+
+    fn confirm_off(&mut self, machine: &ResourceKey, revision: Revision) {
+        let record = &mut self.record;
+        if machine.kind == ResourceKind::Server {
+            record.grace.servers_off.insert(machine.name.clone(), revision);
+        } else if let Some(director) = record.directors.get(&machine.name) {
+            record.grace.directors_off.insert(director.value.id, revision);
+            record.grace.former.remove(&director.value.id);
+        }
+    }
+}
+
+impl GraceRecord {
+    fn settle(&mut self, directors: &[(DirectorId, Revision)], servers: &[(Name, Revision)]) {
+        for (director, known) in directors {
+            self.former.retain(|id, former| id != director || former.revision > *known);
+            self.directors_off.retain(|id, since| id != director || *since > *known);
+        }
+        self.servers_off.retain(|name, since| !servers.contains(&(name.clone(), *since)));
+    }
+}

@@ -1,0 +1,76 @@
+//! The quorum grace: which value applies, and what a director that is cut off may still believe.
+
+use twinrail_proto::domain::Name;
+
+use super::state_support::{CLUSTER, Cluster};
+
+fn cluster() -> Cluster {
+    Cluster::new(&format!("{CLUSTER}\ngrace 1h\nprofile a vnic:eth0=prod,macs\nbind a s1 *=d1"))
+}
+
+fn name(text: &str) -> Name {
+    text.parse().unwrap()
+}
+
+/// The grace that each director may be using for the profile `a`.
+fn possible(cluster: &Cluster) -> String {
+    let state = &cluster.state;
+    let grace = state.grace_of(&state.profiles()[&name("a")].value);
+    let at_each =
+        state.directors().values().map(|director| state.possible_grace_at(&director.value, grace).to_string());
+    at_each.collect::<Vec<_>>().join(" ")
+}
+
+#[test]
+fn a_protected_profile_has_no_grace_unless_it_sets_one() {
+    let mut cluster = cluster();
+    cluster.run("profile b spare\nprofile c spare grace=5m\nprofile d grace=0");
+    let graces = cluster.state.profiles().values().map(|profile| cluster.state.grace_of(&profile.value).to_string());
+    assert_eq!(graces.collect::<Vec<_>>(), ["1h", "0", "5m", "0"]);
+}
+
+#[test]
+fn a_lower_grace_counts_for_a_director_only_once_it_has_applied_it() {
+    let mut cluster = cluster();
+    assert_eq!(possible(&cluster), "1h 1h 1h 0", "d4 is a witness");
+    cluster.run("grace 0");
+    let revision = cluster.state.grace_revision().0;
+    cluster.run(&format!("settle 1 {revision}\nsettle 2 {}", revision - 1));
+    assert_eq!(possible(&cluster), "0 1h 1h 0");
+    cluster.run("confirm-off directors/d3");
+    assert_eq!(possible(&cluster), "0 1h 0 0");
+}
+
+#[test]
+fn a_confirmation_ends_when_the_director_returns() {
+    let mut cluster = cluster();
+    cluster.run("confirm-off directors/d2");
+    assert_eq!(possible(&cluster), "1h 0 1h 0");
+    cluster.run(&format!("settle 2 {}", cluster.state.grace_revision().0));
+    assert_eq!(possible(&cluster), "1h 1h 1h 0");
+    assert!(cluster.tell("confirm-off lans/prod").is_err());
+    assert!(cluster.tell("confirm-off servers/s9").is_err());
+}
+
+#[test]
+fn a_director_is_removed_only_when_it_cannot_have_a_grace() {
+    let mut cluster = cluster();
+    let is_refused = |cluster: &mut Cluster, director: &str| {
+        let outcome = cluster.tell(&format!("delete-director {director}"));
+        outcome.is_err_and(|rejection| rejection.to_string().contains("confirm-off"))
+    };
+    assert!(is_refused(&mut cluster, "d2"));
+    cluster.run("drain d2");
+    assert!(is_refused(&mut cluster, "d2"), "it may not know that it is drained");
+    cluster.run(&format!("settle 2 {}", cluster.state.grace_revision().0));
+    cluster.run("delete-director d2\nconfirm-off directors/d3\ndelete-director d3\ndelete-director d4");
+}
+
+#[test]
+fn the_quarantine_of_a_deployed_adapter_outlasts_the_grace() {
+    let mut cluster = cluster();
+    cluster.run("delete-vnic a/eth0 at=1000");
+    let reuse = |at: u64| format!("profile b vnic:eth0=prod,02:00:00:00:00:01 at={at}");
+    assert!(cluster.tell(&reuse(4_000_000)).is_err());
+    cluster.run(&reuse(4_100_000));
+}
