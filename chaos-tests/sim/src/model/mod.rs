@@ -37,6 +37,7 @@
 //!   these limits.
 //! * **Switching ahead of the commit** has one successor, and all machines do it or none. The simulator has more
 //!   successors, and mixed clusters.
+//! * **The quorum grace** has two separate models: [`grace`] for releases, and [`stand_in`] for vHBAs.
 
 pub mod action;
 pub mod bounds;
@@ -46,6 +47,7 @@ mod choice;
 pub mod failover;
 mod following;
 mod frames;
+pub mod grace;
 pub mod heal;
 mod initiator;
 pub mod lease;
@@ -54,6 +56,7 @@ mod names;
 pub mod properties;
 pub mod rules;
 pub mod scopes;
+pub mod stand_in;
 pub mod state;
 mod storage;
 pub mod story;

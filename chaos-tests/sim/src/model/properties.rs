@@ -21,6 +21,8 @@ named! { Property "property" {
     RequestedSwitch "requested-switch" "a live move switches only after the guest of its own preparation has resumed",
     Serves "serves-again" "once faults end, the home serves again, even if failed directors or a departing server never respond",
     LeaseOver "lease-over" "a director never forwards after the leader considers its lease expired",
+    OneServer "one-server" "no director can serve the old server after a release has completed",
+    ReleaseCompletes "release-completes" "a release completes when the lease and the grace have passed",
 } }
 
 // Sometimes.
@@ -63,6 +65,11 @@ named! { Event "event" {
     LateGrant "late-grant" "a grant arrives after its lease has expired",
     OldLeader "old-leader" "a deposed leader receives a lease request",
     LeaseEnded "lease-ended" "a leader determines that a lease has expired",
+    ServerLease "server-lease" "a server lease extends the time for which a director serves",
+    ConsentIgnored "consent-ignored" "a director has no grace for a server's consent",
+    MovedAfterGrace "moved-after-grace" "a release completes when an unresponsive director's grace has ended",
+    MovedByConfirmation "moved-by-confirmation" "a release completes earlier, because its server is confirmed off",
+    StandInWrite "stand-in-write" "a stand-in forwards a write",
 } }
 
 /// How often each event was seen in a run.

@@ -35,4 +35,10 @@ named! { Rule "rule" {
     DriftMargin "drift-margin" "the leader waits one lease period, with no clock drift margin",
     ElectionWait "election-wait" "a new leader assumes that earlier leaders' leases have expired",
     QuorumRound "quorum-round" "a leader grants leases without confirming its leadership",
+    GraceWait "grace-wait" "a release treats the end of a director's quorum lease as the end of its service",
+    LoginAfterAttach "login-after-attach" "with a grace, a new home fences before its server has attached",
+    LeaseAfterStart "lease-after-start" "a restarted director keeps its grace",
+    LeaseAfterBoot "lease-after-boot" "a rebooted server keeps its grace",
+    StandInEndsSession "stand-in-ends-session" "a stand-in waits for the home's lease instead of ending its session",
+    FenceEachStay "fence-each-stay" "a director does not learn that the server has used another director meanwhile",
 } }

@@ -5,9 +5,11 @@ use twinrail_chaos_tests::harness::{self, Named};
 use super::bounds::Bounds;
 use super::check::{Outcome, check};
 use super::failover::Failover;
+use super::grace::{GraceBounds, GraceModel};
 use super::lease::{LeaseBounds, LeaseModel};
 use super::properties::{Event, Property, Seen};
 use super::rules::Rule;
+use super::stand_in::{StandInBounds, StandInModel};
 use super::story::{Ending, Told, replay};
 
 /// A model within its bounds.
@@ -26,6 +28,8 @@ pub struct Scope {
 pub enum Kind {
     Failover(Bounds),
     Lease(LeaseBounds),
+    Grace(GraceBounds),
+    StandIn(StandInBounds),
 }
 
 const FRAMES: Bounds = Bounds { vnic: true, ups: 1, downs: 1, lapses: u8::MAX, home_changes: 1, ..Bounds::NONE };
@@ -36,6 +40,9 @@ const AHEAD_LAN: Bounds = Bounds { lan: true, downs: 0, ..AHEAD };
 const AHEAD_MOVE: Bounds = Bounds { ahead: true, late_words: true, lapses: 0, ..MOVE };
 const DISK_MOVE: Bounds = Bounds { vhba: true, servers: 2, moves: 1, writes: 1, ..Bounds::NONE };
 const LIVE: Bounds = Bounds { moves: 0, lapses: 0, preparations: 2, only_home_lags: true, ..MOVE };
+const GRACE: GraceBounds =
+    GraceBounds { ticks: 4, quorum_leases: 0, server_leases: 1, director_restarts: 1, power_cuts: 1 };
+const STAND_IN: StandInBounds = StandInBounds { switches: 2, commits: 0, logins: 3 };
 
 use Event::{
     Admitted, AgentRestarted, Ahead, AheadConfirmed, AheadOverruled, Announced, Delivered, DirectorRestarted,
@@ -47,6 +54,9 @@ use Event::{
 
 const FRAME_EVENTS: &[Event] =
     &[HomeAlive, Passed, PassedNext, UnderWay, Refused, NoLease, Delivered, ServerRefused, OldAssignment, GrantWaits];
+const GRACE_EVENTS: &[Event] =
+    &[Event::ServerLease, Event::ConsentIgnored, Event::MovedAfterGrace, Event::MovedByConfirmation];
+const STAND_IN_EVENTS: &[Event] = &[Event::StandInWrite, LoginOverLogin, ResetKills, LateWrite];
 const DISK_EVENTS: &[Event] =
     &[HomeAlive, LoginOverLogin, ResetKills, Admitted, Replayed, OldCommand, LateWrite, OldAssignment, GrantWaits];
 
@@ -99,6 +109,34 @@ pub const ALL: &[Scope] = &[
         kind: Kind::Failover(LIVE),
         events: &[Switched, StaleSwitch, MovedByAgent, MovedUnheard, PassedNext, Refused],
         small: true,
+    },
+    Scope {
+        name: "grace",
+        what: "a release while a director has a grace; 4 ticks, 1 server lease, 1 director restart, 1 server reboot",
+        kind: Kind::Grace(GRACE),
+        events: GRACE_EVENTS,
+        small: true,
+    },
+    Scope {
+        name: "stand-in",
+        what: "a vHBA goes to a stand-in and back without a commit; 2 writes, 3 logins",
+        kind: Kind::StandIn(STAND_IN),
+        events: STAND_IN_EVENTS,
+        small: true,
+    },
+    Scope {
+        name: "grace-renewals",
+        what: "like 'grace', with 6 ticks, 2 server leases and 1 quorum lease",
+        kind: Kind::Grace(GraceBounds { ticks: 6, quorum_leases: 1, server_leases: 2, ..GRACE }),
+        events: GRACE_EVENTS,
+        small: false,
+    },
+    Scope {
+        name: "stand-in-commit",
+        what: "like 'stand-in', with 3 switches, 5 logins and 1 home change",
+        kind: Kind::StandIn(StandInBounds { switches: 3, commits: 1, logins: 5 }),
+        events: STAND_IN_EVENTS,
+        small: false,
     },
     Scope {
         name: "live-lapses",
@@ -242,7 +280,9 @@ impl Scope {
     pub fn properties(&self) -> Vec<Property> {
         match self.kind {
             Kind::Lease(_) => vec![Property::LeaseOver],
-            Kind::Failover(_) => Property::ALL.iter().copied().filter(|it| *it != Property::LeaseOver).collect(),
+            Kind::Grace(_) => vec![Property::OneServer, Property::ReleaseCompletes],
+            Kind::StandIn(_) => vec![Property::Blocks, Property::Serves],
+            Kind::Failover(_) => Property::ALL.iter().copied().take_while(|it| *it != Property::LeaseOver).collect(),
         }
     }
 }
@@ -260,6 +300,7 @@ impl Proof {
         let failover = |bounds, property| Self { rule, kind: Kind::Failover(bounds), property };
         let lease =
             Self { rule, kind: Kind::Lease(LeaseBounds { ticks: 6, requests: 2 }), property: Property::LeaseOver };
+        let stand_in = |bounds| Self { rule, kind: Kind::StandIn(bounds), property: Property::Blocks };
         // No story needs a late word.
         let (frames, ahead) = (FRAMES, Bounds { late_words: false, downs: 0, ..AHEAD });
         let ahead_move = Bounds { late_words: false, ..AHEAD_MOVE };
@@ -290,6 +331,11 @@ impl Proof {
             Rule::CommandInstance => failover(Bounds { breaks: 1, home_changes: 0, ..DISK }, Property::Blocks),
             Rule::Incarnation => failover(Bounds { agent_restarts: 1, home_changes: 0, ..DISK }, Property::Blocks),
             Rule::LeaseFromAsking | Rule::DriftMargin | Rule::ElectionWait | Rule::QuorumRound => lease,
+            Rule::GraceWait | Rule::LeaseAfterStart | Rule::LeaseAfterBoot => {
+                Self { rule, kind: Kind::Grace(GRACE), property: Property::OneServer }
+            }
+            Rule::LoginAfterAttach => stand_in(StandInBounds { switches: 0, commits: 1, ..STAND_IN }),
+            Rule::StandInEndsSession | Rule::FenceEachStay => stand_in(STAND_IN),
         }
     }
 
@@ -305,6 +351,8 @@ impl Proof {
         match self.kind {
             Kind::Failover(bounds) => replay_all(&Failover::new(bounds, rule, only), &lines),
             Kind::Lease(bounds) => replay_all(&LeaseModel::new(bounds, rule), &lines),
+            Kind::Grace(bounds) => replay_all(&GraceModel::new(bounds, rule), &lines),
+            Kind::StandIn(bounds) => replay_all(&StandInModel::new(bounds, rule), &lines),
         }
     }
 }
@@ -321,6 +369,14 @@ fn run(kind: Kind, off: Option<Rule>, only: Option<Property>, threads: usize) ->
         }
         Kind::Lease(bounds) => {
             let model = LeaseModel::new(bounds, off);
+            Run { outcome: check(&model, threads), seen: model.seen }
+        }
+        Kind::Grace(bounds) => {
+            let model = GraceModel::new(bounds, off);
+            Run { outcome: check(&model, threads), seen: model.seen }
+        }
+        Kind::StandIn(bounds) => {
+            let model = StandInModel::new(bounds, off);
             Run { outcome: check(&model, threads), seen: model.seen }
         }
     }

@@ -59,9 +59,19 @@ fn a_live_move_serves_one_server_at_a_time() {
 }
 
 #[test]
+fn a_release_outlasts_the_grace() {
+    holds("grace");
+}
+
+#[test]
+fn a_stand_in_keeps_acknowledged_writes() {
+    holds("stand-in");
+}
+
+#[test]
 fn every_small_model_is_checked_here() {
     let small: Vec<&str> = ALL.iter().filter(|it| it.small).map(|it| it.name).collect();
-    assert_eq!(small, ["lease", "frames", "ahead", "move", "disk", "both", "live"]);
+    assert_eq!(small, ["lease", "frames", "ahead", "move", "disk", "both", "live", "grace", "stand-in"]);
 }
 
 /// The checker finds by itself what the stories tell. Those that take a search of more than a second are left to `make model-rules`.

@@ -67,4 +67,10 @@ stories! {
     a_wait_without_a_margin_is_too_short "drift-margin",
     a_new_leader_that_does_not_wait_knows_nothing_of_former_grants "election-wait",
     a_leader_that_is_none_any_more_grants "quorum-round",
+    a_release_that_ignores_the_grace_leaves_two_servers "grace-wait",
+    a_fence_before_the_attach_leaves_a_late_write "login-after-attach",
+    a_restarted_director_with_a_grace_serves_the_old_server "lease-after-start",
+    a_server_that_was_confirmed_off_returns_through_the_grace "lease-after-boot",
+    a_stand_in_that_only_waits_leaves_the_home_logged_in "stand-in-ends-session",
+    a_return_without_a_fence_leaves_a_late_write "fence-each-stay",
 }
