@@ -25,10 +25,11 @@ help:
 	@echo 'make sim-full-bugs   check that the full-stack simulator finds each deliberate bug'
 	@echo 'make model           explore every state of the failover models; MODEL=disk,move selects models'
 	@echo 'make model-rules     disable each safety rule and print the counterexample; RULE=fence selects a rule'
-	@echo 'make vhba-check      verify a disk under load during takeovers; SEED=1 TAKEOVERS=50 ARRAY=tgt, istgt or lio'
+	@echo 'make vhba-check      verify a disk under load during takeovers; SEED=1 TAKEOVERS=50 ARRAY=tgt, istgt or lio NO_QUORUM=1'
 	@echo 'make chaos           inject faults into real processes and write a report; MINUTES=10 SEED=1 FAULTS=pause,drain ROUNDS=20'
 	@echo 'make chaos SOAK=1    run for an hour, and check that memory, descriptors, threads and disk use stay flat'
 	@echo 'make chaos POSTGRESQL=1   check that a PostgreSQL database on a profile recovers from each fault'
+	@echo 'make chaos GRACE=1   inject the faults into a cluster with a quorum grace'
 	@echo 'make scale           measure a failover with SERVERS=100 servers and a hello interval of HELLO=100 ms'
 	@echo 'make bench           run bench-api, bench-lan, bench-failover, bench-vhba, bench-qos and bench-cpu'
 	@echo 'make bench-cpu       measure idle processes, and how a busy director uses its threads'
@@ -113,12 +114,13 @@ ARRAY ?= tgt
 
 vhba-check: release
 	@$(if $(filter lio,$(ARRAY)),TWINRAIL_LAB_EMULATED=1 target/release/guest run --timeout 14400 --) \
-		target/release/vhba-check --array $(ARRAY) --seed $(or $(SEED),$(CHECK_SEEDS)) --takeovers $(TAKEOVERS)
+		target/release/vhba-check --array $(ARRAY) --seed $(or $(SEED),$(CHECK_SEEDS)) --takeovers $(TAKEOVERS) \
+		$(if $(NO_QUORUM),--no-quorum)
 
 # MINUTES, SEED, FAULTS, ROUNDS, DIRECTORS, INVARIANTS, SCHEDULE, OLD_BINARY, REPORT: see `target/release/chaos --help`.
 chaos: release
 	@$(if $(POSTGRESQL),chaos-tests/scripts/deps postgresql)
-	@target/release/chaos $(if $(POSTGRESQL),--postgresql) \
+	@target/release/chaos $(if $(POSTGRESQL),--postgresql) $(if $(GRACE),--grace) \
 		$(if $(SCHEDULE)$(ROUNDS),,--minutes $(or $(MINUTES),$(if $(SOAK),60,10))) $(if $(ROUNDS),--rounds $(ROUNDS)) \
 		$(if $(SEED),--seed $(SEED)) $(if $(FAULTS),--faults $(FAULTS)) $(if $(INVARIANTS),--invariants $(INVARIANTS)) \
 		$(if $(DIRECTORS),--directors $(DIRECTORS)) $(if $(SOAK),--soak) $(if $(USER_SPACE),--user-space) \

@@ -23,6 +23,9 @@ struct Options {
     /// Disable fencing, to confirm that the check detects stale reads.
     #[arg(long)]
     skip_fence: bool,
+    /// Cut the directors off from each other, so that every takeover happens during the quorum grace.
+    #[arg(long)]
+    no_quorum: bool,
     /// Delay more writes at the array, and for longer. Use this on slow machines and with debug builds.
     #[arg(long)]
     harsh: bool,
@@ -49,8 +52,8 @@ fn run(options: &Options) -> Result<bool> {
             _ if options.harsh => Slowness::harsh(seed),
             _ => Slowness::usual(seed),
         };
-        let Options { takeovers, skip_fence, array, .. } = *options;
-        let options = CheckOptions { seed, takeovers, array, slowness, skip_fence, until_violation: false };
+        let Options { takeovers, skip_fence, no_quorum, array, .. } = *options;
+        let options = CheckOptions { seed, takeovers, array, slowness, skip_fence, no_quorum, until_violation: false };
         let verdict = check::run(&options)?;
         println!("seed {seed}: {verdict}");
         clean &= verdict.is_clean();

@@ -8,6 +8,7 @@ use super::faults::{Takeover, series, take_over};
 use super::load::Tally;
 use super::running::RunningLoad;
 use super::verdict::Verdict;
+use super::without_quorum;
 use crate::lab::array::{Make, Slowness, address};
 use crate::lab::layout::ARRAY;
 use crate::lab::scenario::RETURNS_WITHIN;
@@ -30,6 +31,8 @@ pub struct CheckOptions {
     pub slowness: Slowness,
     /// Directors do not fence: the check must then find stale reads, or it proves nothing.
     pub skip_fence: bool,
+    /// The directors are cut off from each other, and serve during a quorum grace.
+    pub no_quorum: bool,
     /// No takeover after the first violation.
     pub until_violation: bool,
 }
@@ -47,6 +50,9 @@ pub fn run(options: &CheckOptions) -> Result<Verdict> {
         cli.run(&format!("profile deploy {PROFILE} --server s1"))?;
         let load = RunningLoad::start_paced(&lab.export(&cli, LUN)?, options.seed, load_rest())?;
         load.shared.set_epoch(cli.vhba(VHBA)?.epoch()?);
+        if options.no_quorum {
+            without_quorum::begin(lab, &cli)?;
+        }
         let takeovers = take_over_each(lab, &load, options);
         // Where the load has failed, that is why the takeovers have.
         let tally = load.finish()?;
@@ -73,13 +79,17 @@ fn start_array(lab: &Lab, cli: &Cli, options: &CheckOptions) -> Result<Box<dyn A
 
 fn take_over_each(lab: &mut Lab, load: &RunningLoad, options: &CheckOptions) -> Result<Vec<Takeover>> {
     let mut takeovers: Vec<Takeover> = Vec::new();
-    for plan in series(options.seed) {
+    for plan in series(options.seed).filter(|plan| !options.no_quorum || without_quorum::is_possible(plan.fault)) {
         let over = options.until_violation && load.shared.violations() > 0;
         if over || takeovers.len() == options.takeovers {
             break;
         }
         let number = takeovers.len() + 1;
-        let done = take_over(lab, plan, || load.progress()).with_context(|| format!("takeover {number}"))?;
+        let done = match options.no_quorum {
+            true => without_quorum::take_over(lab, plan, || load.progress()).map(Some),
+            false => take_over(lab, plan, || load.progress()),
+        };
+        let done = done.with_context(|| format!("takeover {number}"))?;
         let fault = plan.fault;
         let Some(done) = done else {
             println!("       {fault:?}: the home resumed before a takeover");
@@ -87,7 +97,8 @@ fn take_over_each(lab: &mut Lab, load: &RunningLoad, options: &CheckOptions) -> 
         };
         load.shared.set_epoch(done.epoch);
         let (took, violations) = (milliseconds(done.to - done.from), load.shared.violations());
-        let fence = lab.any_cli()?.wait_for_vhba(VHBA, RETURNS_WITHIN, |_| true)?.fence();
+        let cli = if options.no_quorum { lab.any_cli()?.stale() } else { lab.any_cli()? };
+        let fence = cli.wait_for_vhba(VHBA, RETURNS_WITHIN, |_| true)?.fence();
         println!(
             "  {number:>3}  {fault:?}: recovered in {took} ms (fence, ms: {fence}); {violations} violations so far"
         );

@@ -14,7 +14,7 @@ use crate::measure::clock::{self, Nanos};
 use twinrail_proto::domain::Rail;
 
 /// A disk's home is another one, and commands pass, within this: fences wait for a slow array.
-const TAKEN_OVER_WITHIN: Duration = Duration::from_secs(20);
+pub(super) const TAKEN_OVER_WITHIN: Duration = Duration::from_secs(20);
 /// Between two takeovers, in ms.
 const REST_MS: std::ops::Range<u64> = 100..400;
 /// How long a director hangs or is cut off, in ms: from less than a takeover takes to longer than its lease.
@@ -90,7 +90,7 @@ pub fn take_over(lab: &mut Lab, plan: Plan, mut progress: impl FnMut() -> Result
     Ok(after.map(|epoch| Takeover { from, to, epoch }))
 }
 
-fn begin(lab: &mut Lab, cli: &Cli, home: &str, other: &str, fault: Fault) -> Result<()> {
+pub(super) fn begin(lab: &mut Lab, cli: &Cli, home: &str, other: &str, fault: Fault) -> Result<()> {
     match fault {
         Fault::PowerCut => lab.power_cut(home).map(drop),
         Fault::CutOff(_) => lab.cut_off(home).map(drop),
@@ -108,7 +108,7 @@ fn begin(lab: &mut Lab, cli: &Cli, home: &str, other: &str, fault: Fault) -> Res
     }
 }
 
-fn end(lab: &mut Lab, cli: &Cli, home: &str, fault: Fault, from: Nanos) -> Result<()> {
+pub(super) fn end(lab: &mut Lab, cli: &Cli, home: &str, fault: Fault, from: Nanos) -> Result<()> {
     let rest_of = |away: Duration| away.saturating_sub(Duration::from_nanos(clock::now() - from));
     match fault {
         Fault::PowerCut => lab.power_on(home),

@@ -18,16 +18,22 @@ pub struct Cli {
     namespace: Namespace,
     program: PathBuf,
     endpoint: Option<String>,
+    is_stale: bool,
 }
 
 impl Cli {
     pub fn new(namespace: Namespace, program: PathBuf) -> Self {
-        Self { namespace, program, endpoint: None }
+        Self { namespace, program, endpoint: None, is_stale: false }
     }
 
     /// Another director than the one on this machine.
     pub fn with_endpoint(self, endpoint: &str) -> Self {
         Self { endpoint: Some(endpoint.to_owned()), ..self }
+    }
+
+    /// Reads the director's local state, which needs no quorum.
+    pub fn stale(self) -> Self {
+        Self { is_stale: true, ..self }
     }
 
     /// The environment that makes a command in a shell do the same: `NAME=value …`.
@@ -59,6 +65,7 @@ impl Cli {
         if let Some(endpoint) = &self.endpoint {
             words.extend(["--endpoint", endpoint]);
         }
+        words.extend(self.is_stale.then_some("--stale"));
         self.namespace.command(&self.program, &words)
     }
 

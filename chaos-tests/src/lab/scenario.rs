@@ -210,6 +210,17 @@ impl Lab {
         self.wait_for_kernel(profile)
     }
 
+    /// Waits until each running director says that this number of profiles would continue without a quorum.
+    pub fn wait_for_grace(&self, profiles: u64) -> Result<()> {
+        for director in self.layout.director_names() {
+            if self.machine(&director)?.process.is_some() {
+                let is_ready = |cluster: &Value| cluster["graceStatus"]["continuing"] == profiles;
+                self.cli(&director)?.wait_until("cluster show", RETURNS_WITHIN, is_ready)?;
+            }
+        }
+        Ok(())
+    }
+
     /// Gives a director its power back and waits until it votes.
     pub fn return_director(&mut self, director: &str) -> Result<()> {
         self.power_on(director)?;

@@ -83,6 +83,11 @@ impl Vhba {
         last_segment(&self.home.director)
     }
 
+    /// The director that gets the server's commands: the home, or a stand-in.
+    pub fn director_in_use(&self) -> &str {
+        self.path.as_ref().map_or("", |path| last_segment(&path.director))
+    }
+
     pub fn epoch(&self) -> Result<u64> {
         let epoch = &self.home.epoch;
         epoch.parse().with_context(|| format!("{} has a non-numeric epoch: {epoch:?}", self.name))

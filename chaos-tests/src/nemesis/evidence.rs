@@ -66,6 +66,8 @@ pub struct Evidence {
     pub from: Nanos,
     pub to: Nanos,
     pub directors: Vec<String>,
+    /// The cluster has a quorum grace that outlasts the run.
+    pub has_grace: bool,
     pub rounds: Vec<Round>,
     pub observed: Observed,
     /// The directors' lists of problems, in the order of the requests.

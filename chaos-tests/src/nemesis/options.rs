@@ -57,6 +57,9 @@ pub struct Options {
     /// Run PostgreSQL on a protected profile, with the faults and invariants of applications.
     #[arg(long, conflicts_with_all = ["soak", "old_binary"])]
     pub postgresql: bool,
+    /// Give all profiles a quorum grace, so that traffic must continue without a majority.
+    #[arg(long, conflicts_with_all = ["old_binary", "postgresql"])]
+    pub grace: bool,
     /// List the faults and invariants, and exit.
     #[arg(long)]
     pub list: bool,
@@ -71,6 +74,7 @@ pub struct Plan {
     pub user_space: bool,
     pub soak: bool,
     pub postgresql: bool,
+    pub grace: bool,
     /// Of these the steps are drawn.
     pub faults: Vec<Fault>,
     /// In place of drawn ones.
@@ -123,6 +127,7 @@ impl Options {
             directors,
             soak: self.soak,
             postgresql: self.postgresql,
+            grace: self.grace,
             user_space: self.user_space,
             faults,
             steps,

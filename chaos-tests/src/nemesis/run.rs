@@ -55,7 +55,7 @@ pub fn run(plan: &Plan) -> Result<Outcome> {
 }
 
 fn run_on(mut stage: impl Workload, plan: &Plan) -> Result<Outcome> {
-    let mut evidence = Evidence::default();
+    let mut evidence = Evidence { has_grace: plan.grace, ..Evidence::default() };
     let pollers = ProblemPollers::start(&stage.world().lab)?;
     let performed = perform(plan, &mut stage, &mut evidence);
     let polled = pollers.finish().map(|listings| evidence.listings = listings);

@@ -79,6 +79,9 @@ impl Stage {
         }
         let cards = Scenario::deploy_in(lab, &CARD_SERVERS)?;
         let cli = lab.any_cli()?;
+        if plan.grace {
+            cli.run("cluster update --quorum-grace 1d")?;
+        }
         if plan.includes(SERVER_LOSS) {
             servers::prepare(lab, &cli)?;
         }
@@ -166,6 +169,7 @@ impl Parts {
         let vnics = watched.iter().map(|it| it.card.short_name()).collect();
         let mut world = World::new(lab, array, sick, vnics);
         world.old_program = plan.old_program.clone();
+        world.has_grace = plan.grace;
         world.changes = api.changes();
         Stage { world, watched, blocks, api, observers, spoofer, bootstraps }
     }

@@ -33,6 +33,7 @@ pub struct World {
     pub sick: BTreeMap<String, SickMachine>,
     /// An older build of the program, for the fault that needs one.
     pub old_program: Option<PathBuf>,
+    pub has_grace: bool,
     /// vNICs, as `web-1/eth0`.
     pub vnics: Vec<String>,
     /// API clients share it while they change something; whoever holds it alone is not disturbed.
@@ -45,7 +46,17 @@ pub struct World {
 impl World {
     pub fn new(lab: Lab, array: Array, sick: BTreeMap<String, SickMachine>, vnics: Vec<String>) -> Self {
         let next_id = lab.layout.directors.len() as u8 + 1;
-        Self { lab, array, sick, old_program: None, vnics, changes: Arc::default(), away: BTreeSet::new(), next_id }
+        Self {
+            lab,
+            array,
+            sick,
+            old_program: None,
+            has_grace: false,
+            vnics,
+            changes: Arc::default(),
+            away: BTreeSet::new(),
+            next_id,
+        }
     }
 
     pub fn directors(&self) -> Vec<String> {

@@ -26,6 +26,30 @@ fn without_a_fence_the_same_check_finds_late_writes() -> Result<()> {
     needs_the_fence(Make::Tgt, Slowness::harsh)
 }
 
+#[test]
+fn nothing_is_lost_or_overwritten_through_takeovers_without_a_quorum() -> Result<()> {
+    let _place = remnants::place()?;
+    let (array, slowness) = (Make::Tgt, Slowness::harsh(1));
+    let options = CheckOptions {
+        seed: 1,
+        takeovers: 3,
+        array,
+        slowness,
+        skip_fence: false,
+        no_quorum: true,
+        until_violation: false,
+    };
+    let verdict = run(&options)?;
+    ensure!(verdict.is_clean() && verdict.gaps.len() == options.takeovers, "{verdict}");
+    Ok(())
+}
+
+#[test]
+#[ignore = "takes half a minute: `make test-long` runs it"]
+fn without_a_fence_and_a_quorum_the_check_finds_late_writes() -> Result<()> {
+    control(Make::Tgt, Slowness::harsh, true)
+}
+
 /// It has one write at a time under way, so fewer of them are slow here.
 #[test]
 #[ignore = "takes half a minute: `make test-long` runs it"]
@@ -35,7 +59,15 @@ fn the_same_with_istgt() -> Result<()> {
 
 pub fn stays_consistent(array: Make, slowness: Slowness, takeovers: usize) -> Result<()> {
     let _place = remnants::place()?;
-    let options = CheckOptions { seed: 1, takeovers, array, slowness, skip_fence: false, until_violation: false };
+    let options = CheckOptions {
+        seed: 1,
+        takeovers,
+        array,
+        slowness,
+        skip_fence: false,
+        no_quorum: false,
+        until_violation: false,
+    };
     let verdict = run(&options)?;
     println!("{verdict}");
     ensure!(verdict.is_clean(), "{verdict}");
@@ -46,10 +78,15 @@ pub fn stays_consistent(array: Make, slowness: Slowness, takeovers: usize) -> Re
 }
 
 pub fn needs_the_fence(array: Make, slowness: fn(u64) -> Slowness) -> Result<()> {
+    control(array, slowness, false)
+}
+
+fn control(array: Make, slowness: fn(u64) -> Slowness, no_quorum: bool) -> Result<()> {
     let _place = remnants::place()?;
     for seed in CONTROL_SEEDS {
         let (slowness, takeovers) = (slowness(seed), CONTROL_TAKEOVERS);
-        let options = CheckOptions { seed, takeovers, array, slowness, skip_fence: true, until_violation: true };
+        let options =
+            CheckOptions { seed, takeovers, array, slowness, skip_fence: true, no_quorum, until_violation: true };
         let verdict = run(&options)?;
         println!("without a fence: {verdict}");
         ensure!(verdict.torn == 0, "no fence is missing that keeps blocks whole: {verdict}");

@@ -49,6 +49,9 @@ pub const REINSTALL: Fault = Fault {
         let cluster = world.cli()?.wait_for_cluster(ELECTS_WITHIN, |cluster| !cluster.leader.is_empty())?;
         ensure!(!cluster.is_alive(director), "{director} lost its store, but `cluster show` lists it as a voter");
         world.lab.kill(director)?;
+        if world.has_grace {
+            world.obey(&format!("director confirm-off {director}"))?;
+        }
         world.obey(&format!("director remove {director}"))?;
         empty(&world.lab.run_dir().join(director))?;
         join_anew(world, director)
@@ -122,7 +125,7 @@ fn lose_stores(world: &mut World, first: &str, last_command: &str, lost: &[Strin
 /// Makes a cluster of `first` by this `cluster` command; then the others join.
 fn go_on_from(world: &mut World, first: &str, command: &str) -> Result<()> {
     let cli = world.lab.cli(first)?;
-    cli.run(&format!("cluster {command} --yes --config {}", config(world, first).display()))?;
+    cli.run(&format!("cluster {command} --yes --confirm-off --config {}", config(world, first).display()))?;
     world.lab.start(first)?;
     cli.wait_for_cluster(ELECTS_WITHIN, |cluster| cluster.leader() == first)?;
     world.others(first).iter().try_for_each(|name| world.lab.start(name))

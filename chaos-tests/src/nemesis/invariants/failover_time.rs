@@ -6,6 +6,7 @@ use super::{Finding, Invariant, Violation};
 use crate::measure::clock::{Nanos, milliseconds, nanos};
 use crate::nemesis::evidence::{Evidence, Round};
 use crate::nemesis::faults::Interruption;
+use crate::nemesis::faults::outages::MAJORITY_DOWN;
 use crate::nemesis::gaps;
 
 /// A planned change, or the loss of one rail. The product promises 50 ms on an idle machine; here all its machines,
@@ -28,7 +29,7 @@ fn judge(seen: &Evidence) -> Finding {
     for card in &seen.cards {
         let gaps = gaps::of_prober(&card.events);
         for round in &seen.rounds {
-            let allowed = allowed(round);
+            let allowed = allowed(round, seen.has_grace);
             let longest = gaps::longest(&gaps, round.from, round.to());
             if longest > allowed {
                 let (took, allowed) = (milliseconds(longest), milliseconds(allowed));
@@ -45,8 +46,9 @@ fn judge(seen: &Evidence) -> Finding {
     Finding::new(looked_at, !seen.cards.is_empty() && !seen.rounds.is_empty(), violations)
 }
 
-fn allowed(round: &Round) -> Nanos {
+fn allowed(round: &Round, has_grace: bool) -> Nanos {
     match round.struck.interruption {
+        Interruption::Outage if has_grace && round.step.fault == MAJORITY_DOWN => nanos(FAILOVER_WITHIN),
         Interruption::Planned => nanos(PLANNED_WITHIN),
         Interruption::Failover => nanos(FAILOVER_WITHIN),
         Interruption::Outage => round.healed - round.from + nanos(TOGETHER_WITHIN),

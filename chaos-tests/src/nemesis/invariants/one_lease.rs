@@ -1,5 +1,5 @@
 //! No two directors hold a lease for an adapter in the same epoch. A director that is cut off from a quorum loses its
-//! lease and then sends nothing.
+//! lease and then sends nothing, unless it has a quorum grace.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -25,7 +25,7 @@ fn judge(seen: &Evidence) -> Finding {
     let cut_off = seen.rounds.iter().flat_map(|round| round.struck.cut_off.iter().map(move |it| (round, it)));
     let stretches: Vec<(String, Nanos, Nanos)> =
         cut_off.filter_map(|(round, name)| without_lease(round).map(|(a, b)| (name.clone(), a, b))).collect();
-    let kept = stretches.iter().flat_map(|it| [holds(seen, it), sends(seen, it)]).flatten();
+    let kept = stretches.iter().flat_map(|it| [holds(seen, it), sends(seen, it).filter(|_| !seen.has_grace)]).flatten();
     let violations: Vec<Violation> = kept.chain(shared(seen)).collect();
     let leases = seen.observed.pulses.iter().filter(|it| it.lease_left.is_some()).count();
     let looked_at = format!("{leases} leases reported, {} directors isolated for longer than a lease", stretches.len());

@@ -47,7 +47,12 @@ pub fn reproduction(plan: &Plan, rounds: usize) -> String {
     let (seed, faults) = (plan.seed, &plan.fault_words);
     let old = plan.old_program.as_ref().map_or(String::new(), |it| format!(" OLD_BINARY={}", it.display()));
     let many = if plan.directors == USUAL_DIRECTORS { String::new() } else { format!(" DIRECTORS={}", plan.directors) };
-    let modes = [(plan.soak, " SOAK=1"), (plan.user_space, " USER_SPACE=1"), (plan.postgresql, " POSTGRESQL=1")];
+    let modes = [
+        (plan.soak, " SOAK=1"),
+        (plan.user_space, " USER_SPACE=1"),
+        (plan.postgresql, " POSTGRESQL=1"),
+        (plan.grace, " GRACE=1"),
+    ];
     let modes = modes.map(|it| if it.0 { it.1 } else { "" }).concat();
     match plan.steps {
         Some(_) => {
