@@ -24,7 +24,7 @@ pub mod model;
 pub mod nbd;
 pub mod running;
 pub mod verdict;
-mod without_quorum;
+pub mod without_quorum;
 
 #[cfg(test)]
 mod mutations;

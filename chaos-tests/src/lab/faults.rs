@@ -71,6 +71,13 @@ impl Lab {
         if flight.exists() {
             keep_flight_records(&flight)?;
         }
+        // The agent identifies a boot by a file that a real server keeps on a tmpfs.
+        for entry in std::fs::read_dir(self.run_dir.join(name).join(DISKS_FOLDER)).into_iter().flatten() {
+            let entry = entry?;
+            if entry.file_name().to_string_lossy().starts_with(".boot-") {
+                std::fs::remove_file(entry.path())?;
+            }
+        }
         if self.layout.applications {
             // The routing rules of profiles' addresses.
             self.namespace(name)?.script("for family in -4 -6; do ip $family rule flush priority 7405; done")?;

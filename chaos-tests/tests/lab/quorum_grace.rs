@@ -31,6 +31,7 @@ fn one_director_of_three_keeps_all_traffic() -> Result<()> {
                 lost.iter().try_for_each(|director| lab.power_cut(director).map(drop))
             })?;
             the_status_shows_the_grace(&scenario.cli()?)?;
+            scenario.lab.cli("s1")?.run("server wait --timeout 20s")?;
             continues(scenario, load, "the agent restarts", |lab| lab.kill("s1").and_then(|()| lab.start("s1")))?;
             continues(scenario, load, "the quorum returns", |lab| {
                 lost.iter().try_for_each(|director| lab.power_on(director))?;
@@ -124,11 +125,11 @@ fn continues(
 
 fn the_status_shows_the_grace(cli: &Cli) -> Result<()> {
     let shown = cli.run("cluster show")?;
-    ensure!(shown.contains("NO QUORUM") && shown.contains("serves 2 profiles for another 6d"), "{shown}");
+    ensure!(shown.contains("NO QUORUM") && shown.contains("serves 2 profiles for at least 6d"), "{shown}");
     cli.clone()
         .stale()
         .wait_for_vhba(VHBA, WITHIN, |vhba| vhba.is_admitted() && vhba.director_in_use() != vhba.home())?;
-    let text = "quorum grace: 2 of 2, for another 6 days 23 hours";
+    let text = "Profiles that continue: 2, for at least 6 days 23 hours";
     cli.wait_until("problem list", WITHIN, |problems| problems.to_string().contains(text)).map(drop)
 }
 
@@ -158,7 +159,7 @@ fn a_move_waits_until_a_cut_off_server_is_confirmed_off() -> Result<()> {
 
         lab.script("s1", "sync")?;
         lab.power_cut("s1")?;
-        cli.run("server confirm-off s1")?;
+        ensure!(cli.remarks("server confirm-off s1")?.contains("only cut off"), "the confirmation has no warning");
         site.wait_for_starts(lab, &["s1", "s2"])?;
         the_old_server_gets_no_grace_after_its_boot(lab, &site)?;
 
@@ -170,7 +171,7 @@ fn a_move_waits_until_a_cut_off_server_is_confirmed_off() -> Result<()> {
 /// d3 still believes that the profile is on s1, and tells s1 so.
 fn the_old_server_gets_no_grace_after_its_boot(lab: &mut Lab, site: &Site) -> Result<()> {
     lab.power_on("s1")?;
-    lab.cli("s1")?.wait_until("server status", WITHIN, |status| status.to_string().contains("shop"))?;
+    lab.cli("s1")?.wait_until("server status", WITHIN, |status| status.to_string().contains("REASON_NO_QUORUM"))?;
     std::thread::sleep(lease());
     let shown = lab.cli("d3")?.run("cluster show")?;
     ensure!(shown.contains("d3 cannot serve 1 profile: shop"), "{shown}");
@@ -198,7 +199,8 @@ fn postgresql_keeps_its_connection_for_ten_minutes_without_a_quorum() -> Result<
         let after = insert_rows(&mut connection, RETURNS_WITHIN)?;
         lab.wait_for_grace(1)?;
         ensure!(connection.query("select count(*) from numbers")? == [(during + after).to_string()], "rows were lost");
-        Ok(())
+        // Processes with a mounted disk cannot end once the array is gone.
+        lab.any_cli()?.run(&format!("profile undeploy {PROFILE} --timeout 60s")).map(drop)
     })
 }
 

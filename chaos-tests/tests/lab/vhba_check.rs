@@ -28,8 +28,11 @@ fn without_a_fence_the_same_check_finds_late_writes() -> Result<()> {
 
 #[test]
 fn nothing_is_lost_or_overwritten_through_takeovers_without_a_quorum() -> Result<()> {
+    stays_consistent_without_a_quorum(Make::Tgt, Slowness::harsh(1))
+}
+
+pub fn stays_consistent_without_a_quorum(array: Make, slowness: Slowness) -> Result<()> {
     let _place = remnants::place()?;
-    let (array, slowness) = (Make::Tgt, Slowness::harsh(1));
     let options = CheckOptions {
         seed: 1,
         takeovers: 3,
@@ -40,6 +43,7 @@ fn nothing_is_lost_or_overwritten_through_takeovers_without_a_quorum() -> Result
         until_violation: false,
     };
     let verdict = run(&options)?;
+    println!("{verdict}");
     ensure!(verdict.is_clean() && verdict.gaps.len() == options.takeovers, "{verdict}");
     Ok(())
 }

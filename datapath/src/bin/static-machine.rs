@@ -13,6 +13,7 @@
 //!   adapter ID EPOCH MAC LAN VLAN SERVER carry|hold|standby [MAC…|any]  (director; VLAN: native, access-10, trunk-10-20)
 //!   adapter ID EPOCH MAC MTU DEVICE HOME[+SUCCESSOR…]|- [further]        (server)
 //!   qos LINK_MBPS|off          policy ID MIN MAX PRIORITY          qos-status
+//!   server-lease ID          (for three seconds)
 //!   remove ID          publish          lease on|off          paths          counters          events          carried
 //! ```
 
@@ -34,6 +35,7 @@ type Failure = Box<dyn std::error::Error>;
 
 /// With `--patient` no pause of a busy machine counts as a failure.
 const PATIENCE: Duration = Duration::from_secs(60);
+const SERVER_LEASE: Duration = Duration::from_secs(3);
 
 const USAGE: &str = "usage: static-machine director|server NAME A,B [OPTION VALUE]…";
 
@@ -185,6 +187,12 @@ fn obey(machine: &Machine, table: &mut Table, lease: &AtomicBool, line: &str) ->
         }
         ["publish"] => return Ok(publish(machine, table)),
         ["lease", state] => lease.store(state == "on", Ordering::Relaxed),
+        ["server-lease", id] => {
+            let Machine::Director(datapath) = machine else { return Err("only a director has leases".into()) };
+            let asked_at = monotonic_ns();
+            let grant = Grant { asked_at, until: asked_at + SERVER_LEASE.as_nanos() as u64 };
+            datapath.extend_server_lease(grant, &[AdapterId(id.parse()?)]);
+        }
         ["paths"] => return Ok(paths(machine)),
         ["events"] => {
             return Ok(std::mem::take(&mut *EVENTS.lock().unwrap_or_else(PoisonError::into_inner)).join("; "));

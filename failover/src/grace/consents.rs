@@ -1,4 +1,4 @@
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use twinrail_proto::domain::{AdapterId, Name, Revision};
@@ -40,9 +40,13 @@ struct Vhba {
     stand_in: Option<Name>,
 }
 
-#[derive(Clone, Copy, Debug, Default, Hash)]
+#[derive(Clone, Debug, Default, Hash)]
 struct Director {
-    has_quorum_lease: bool,
+    is_unreachable: bool,
+    /// Its last report.
+    has_quorum_lease: Option<bool>,
+    /// The profiles of the last consent that it got.
+    profiles: BTreeSet<Name>,
     /// Until this time, its last request shows that it can serve.
     asks_until: Moment,
     /// Since when it can serve without a break.
@@ -53,7 +57,7 @@ struct Director {
 
 impl Director {
     fn can_serve(&self, now: Moment) -> bool {
-        self.has_quorum_lease || now < self.asks_until
+        !self.is_unreachable && (self.has_quorum_lease == Some(true) || now < self.asks_until)
     }
 
     fn has_served_for(&self, time: Duration, now: Moment) -> bool {
@@ -96,24 +100,37 @@ impl Consents {
     pub fn on_quorum_lease(&mut self, director: &Name, has_lease: bool, now: Moment) {
         let director = self.directors.entry(director.clone()).or_default();
         director.resume(now);
-        if std::mem::replace(&mut director.has_quorum_lease, has_lease) && !has_lease {
+        if director.has_quorum_lease.replace(has_lease) == Some(true) && !has_lease {
             director.failed_at = now;
         }
     }
 
-    /// Records that both paths to a director are down. What it has reported no longer counts.
-    pub fn on_unreachable(&mut self, director: &Name, now: Moment) {
-        self.directors.insert(director.clone(), Director { failed_at: now, ..Director::default() });
+    /// Records whether the server has a path to a director, and is attached to it.
+    pub fn set_reachable(&mut self, director: &Name, is_reachable: bool, now: Moment) {
+        let director = self.directors.entry(director.clone()).or_default();
+        director.resume(now);
+        if !std::mem::replace(&mut director.is_unreachable, !is_reachable) && !is_reachable {
+            (director.failed_at, director.asks_until) = (now, now);
+        }
+    }
+
+    /// Whether the director has reported the loss of its quorum lease, and has no server lease for the profile either.
+    pub fn lacks_lease(&self, director: &Name, profile: &Name, now: Moment) -> bool {
+        self.directors.get(director).is_some_and(|director| {
+            let has_server_lease = now < director.asks_until && director.profiles.contains(profile);
+            director.has_quorum_lease == Some(false) && !has_server_lease
+        })
     }
 
     /// Answers a request. It may move vHBAs to the requesting director: see [`Self::stand_in`].
     pub fn on_request(&mut self, from: &Name, request: &Request, lease: Duration, now: Moment) -> Consent {
-        let director = self.directors.entry(from.clone()).or_default();
-        director.resume(now);
-        director.asks_until = now + lease;
-        self.tick(now);
         let mut profiles = request.profiles.clone();
         profiles.retain(|name, revision| self.profiles.get(name) == Some(revision));
+        let director = self.directors.entry(from.clone()).or_default();
+        director.resume(now);
+        (director.is_unreachable, director.asks_until) = (false, now + lease);
+        director.profiles = profiles.keys().cloned().collect();
+        self.tick(now);
         let mut consent = Consent { asked_at: request.asked_at, profiles, vhbas: Default::default() };
         for (adapter, vhba) in self.vhbas.iter_mut().filter(|(_, vhba)| consent.profiles.contains_key(&vhba.profile)) {
             let has_failed =

@@ -94,13 +94,14 @@ fn a_server_consents_only_to_the_revision_that_it_runs() {
 #[test]
 fn a_vhba_leaves_a_failed_home_for_a_successor_and_returns() {
     let mut consents = consents();
-    consents.on_unreachable(&name("d1"), at(1_000));
+    consents.set_reachable(&name("d1"), false, at(1_000));
     assert_eq!(ask(&mut consents, "d2", 5, 1_299), (true, false));
     assert_eq!(ask(&mut consents, "d3", 5, 1_300), (true, false), "d3 is not a successor");
     assert_eq!(ask(&mut consents, "d2", 5, 1_300), (true, true));
     assert_eq!(consents.stand_in(VHBA, &route("d1", 1)), Some(&name("d2")));
 
     consents.on_quorum_lease(&name("d1"), false, at(2_000));
+    consents.set_reachable(&name("d1"), true, at(2_000));
     assert_eq!(ask(&mut consents, "d2", 5, 2_700), (true, true), "the home has restarted, and has no quorum");
     consents.on_quorum_lease(&name("d1"), true, at(3_000));
     assert_eq!(ask(&mut consents, "d2", 5, 3_499), (true, true));
@@ -116,17 +117,36 @@ fn a_vhba_stays_at_a_home_that_asks_and_leaves_one_that_stops_asking() {
     assert_eq!(ask(&mut consents, "d2", 5, 2_799), (true, false));
     assert_eq!(ask(&mut consents, "d2", 5, 2_800), (true, true));
     assert_eq!(ask(&mut consents, "d1", 5, 2_900), (true, false));
-    consents.on_unreachable(&name("d2"), at(3_000));
+    consents.set_reachable(&name("d2"), false, at(3_000));
     assert_eq!(ask(&mut consents, "d1", 5, 3_300), (true, true));
 }
 
 #[test]
 fn a_new_epoch_ends_a_choice() {
     let mut consents = consents();
-    consents.on_unreachable(&name("d1"), at(0));
+    consents.set_reachable(&name("d1"), false, at(0));
     ask(&mut consents, "d2", 5, 1_000);
     assign(&mut consents, 6, Phase::Active, route("d1", 1));
     assert_eq!(consents.stand_ins().count(), 1, "another change keeps it");
     assign(&mut consents, 7, Phase::Active, route("d3", 2));
     assert_eq!(consents.stand_ins().count(), 0);
+}
+
+#[test]
+fn a_home_whose_paths_have_returned_can_serve_without_a_new_report() {
+    let mut consents = consents();
+    consents.set_reachable(&name("d1"), false, at(1_000));
+    consents.set_reachable(&name("d1"), true, at(1_100));
+    assert_eq!(ask(&mut consents, "d2", 5, 9_000), (true, false));
+}
+
+#[test]
+fn a_director_lacks_a_lease_only_if_it_says_so_and_does_not_ask() {
+    let mut consents = consents();
+    let lacks_lease = |consents: &Consents, now| consents.lacks_lease(&name("d2"), &name("db"), at(now));
+    assert!(!lacks_lease(&consents, 1_000));
+    consents.on_quorum_lease(&name("d2"), false, at(1_000));
+    assert!(lacks_lease(&consents, 1_000));
+    ask(&mut consents, "d2", 5, 2_000);
+    assert!(!lacks_lease(&consents, 3_000) && lacks_lease(&consents, 4_000));
 }

@@ -58,7 +58,7 @@ pub fn read(message: wire::DirectorMessage, vm_user: VmUser) -> Result<Heard, Me
         inspection: _,
         permit: _,
         server_lease: _,
-        has_quorum_lease: _,
+        lacks_quorum_lease: _,
         qos,
     } = message;
     let qos = qos.map(|it| read_qos(it, &profiles));

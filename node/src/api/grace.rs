@@ -50,7 +50,15 @@ impl Api {
             return Err(status::of_call(CallError::InvalidTarget(problem)));
         }
         let resource = machine.to_string();
+        let text = format!(
+            "Twinrail cannot check that {} {} is powered off. If it is only cut off, a profile can run on two servers, and \
+             corrupt its disks",
+            kind.noun(),
+            machine.name
+        );
         let mut outcome = head.outcome(self.change(head, Intent::Apply(Operation::ConfirmOff { machine })).await?);
+        let reason = v1::Reason::PowerUnverified.into();
+        outcome.disruptions.push(v1::Disruption { resource: resource.clone(), reason, text, blocking: false });
         outcome.effects.push(v1::Effect {
             resource,
             change: v1::ChangeType::Updated.into(),

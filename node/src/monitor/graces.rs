@@ -3,13 +3,13 @@
 use std::time::Duration;
 
 use twinrail_proto::domain::Severity::Critical;
-use twinrail_proto::domain::{Adapter, Name, Profile, ResourceKind};
+use twinrail_proto::domain::{Name, Profile, ResourceKind};
 use twinrail_proto::grpc::convert::resource_name;
 use twinrail_proto::grpc::v1::Reason;
 use twinrail_raft_store::state::{State, Versioned};
 
 use super::findings::{CLUSTER, Findings};
-use super::observed::{Cause, Observed, ProfileReport, report_of};
+use super::observed::{Cause, Observed, report_of};
 use super::profiles::check_in_grace;
 
 /// The one cause explains the state of every profile that does not continue. The others are checked as usual.
@@ -30,11 +30,11 @@ pub(super) fn check_without_quorum(state: &State, observed: &Observed, cause: &C
         _ if cause.reason() != Reason::NoQuorum => String::new(),
         None => ". Unless the other directors have one, all vNICs and disks stop".to_owned(),
         Some(shortest) => format!(
-            ", so nothing can be changed or started. Profiles that continue during their quorum grace: {} of {}, for \
-             another {}",
+            ", so nothing can be changed or started. Profiles that continue: {}, for at least {}. Profiles that have \
+             stopped, because they have no quorum grace left or no director with one: {}",
             left.len(),
-            left.len() + stopped.len(),
-            roughly(*shortest)
+            roughly(*shortest),
+            stopped.len()
         ),
     };
     let finding = findings.add(Critical, CLUSTER, cause.reason(), cause.text.clone() + &consequence);
@@ -46,12 +46,8 @@ fn grace_left(found: &Versioned<Profile>, observed: &Observed) -> Option<Duratio
     let graces = observed.graces.get(&found.value.name)?;
     let report = report_of(&observed.servers, found)?;
     let longest = *graces.values().max()?;
-    let at_its_director = |adapter| graces.get(director_in_use(&adapter, report)?).copied();
+    let at_its_director = |adapter| graces.get(report.director_in_use(&adapter)?).copied();
     found.value.adapters().map(at_its_director).try_fold(longest, |shortest, left| Some(shortest.min(left?)))
-}
-
-pub(super) fn director_in_use<'a>(adapter: &Adapter<'a>, report: &'a ProfileReport) -> Option<&'a Name> {
-    report.stand_ins.get(&adapter.id).or(adapter.home.director.as_ref())
 }
 
 pub(super) fn check_releases(state: &State, observed: &Observed, findings: &mut Findings) {
@@ -59,18 +55,18 @@ pub(super) fn check_releases(state: &State, observed: &Observed, findings: &mut 
         let Some(profile) = state.profiles().get(name).map(|found| &found.value) else { continue };
         let (Some(binding), Some(longest)) = (&profile.binding, directors.values().max()) else { continue };
         let server = &binding.server;
-        let directors = directors.keys().map(Name::as_str).collect::<Vec<_>>().join(" and ");
+        let directors = directors.keys().map(Name::as_str).collect::<Vec<_>>().join(" or ");
         let text = format!(
             "the move from server {server} waits for up to {}, because the server is silent, and director {directors} may \
-             still be serving it during the quorum grace. `twinrail server confirm-off` or `twinrail director \
-             confirm-off` ends the wait",
+             still be serving it during the quorum grace. If you know that the server or the directors are powered off, `twinrail server \
+             confirm-off {server}` or `twinrail director confirm-off` ends the wait",
             roughly(*longest)
         );
         let finding =
             findings.add(Critical, &resource_name(ResourceKind::Server, server), Reason::WaitingForGrace, text);
         finding.affects(profile).next_step = Some(format!(
             "Reconnect a machine, or make sure that it is powered off. Then run `twinrail server confirm-off {server}`, or \
-             `twinrail director confirm-off` for {directors}."
+             `twinrail director confirm-off` for each named director."
         ));
     }
 }

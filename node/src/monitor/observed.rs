@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use twinrail_proto::domain::{
-    AdapterId, MoveProblem, Name, Profile, Rail, ResourceKey, Revision, Severity, UnixMillis,
+    Adapter, AdapterId, MoveProblem, Name, Profile, Rail, ResourceKey, Revision, Severity, UnixMillis,
 };
 use twinrail_proto::grpc::v1::{Problem, Reason};
 use twinrail_raft_store::state::Versioned;
@@ -176,4 +176,10 @@ pub fn report_of<'a>(
 /// Truncates a text, and makes it safe for a terminal.
 pub fn printable(text: &str) -> String {
     text.chars().take(MAX_TEXT).map(|character| if character.is_control() { ' ' } else { character }).collect()
+}
+
+impl ProfileReport {
+    pub fn director_in_use<'a>(&'a self, adapter: &Adapter<'a>) -> Option<&'a Name> {
+        self.stand_ins.get(&adapter.id).or(adapter.home.director.as_ref())
+    }
 }

@@ -10,7 +10,6 @@ use twinrail_proto::grpc::v1::Reason;
 use twinrail_raft_store::state::{State, Versioned};
 
 use super::findings::{CLUSTER, Finding, Findings, severity_of};
-use super::graces::director_in_use;
 use super::machines::add_uplink;
 use super::observed::{Application, Cause, LanFault, Observed, ProfileReport, report_of};
 use super::tasks::activity;
@@ -124,7 +123,7 @@ impl Deployed<'_> {
         for adapter in self.profile.adapters() {
             let fault = report.faults.get(&adapter.id).or(self.observed.failing_disks.get(&adapter.id));
             let has_quorum = self.observed.no_quorum.is_none();
-            let home = if has_quorum { adapter.home.director.as_ref() } else { director_in_use(&adapter, report) };
+            let home = if has_quorum { adapter.home.director.as_ref() } else { report.director_in_use(&adapter) };
             if let Some(finding) = self.add_outage(&adapter, home, fault, findings) {
                 finding.affects_adapter(self.profile, &adapter);
                 is_explained = true;

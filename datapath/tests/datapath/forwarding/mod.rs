@@ -255,6 +255,22 @@ fn without_a_lease_nothing_is_carried() {
 }
 
 #[test]
+fn a_server_lease_covers_only_its_own_vnic() {
+    Site::with_each_datapath(|mut site| {
+        site.assert_reaches("s1", "10.9.0.12");
+        site.director.obey("lease off");
+        eventually("the quorum lease ends", || !site.pings("s1", "10.9.0.1"));
+        let mut pings = |from, to| {
+            site.director.obey("server-lease 1");
+            site.pings(from, to)
+        };
+        eventually("the server lease begins", || pings("s1", "10.9.0.1"));
+        assert!(!pings("s2", "10.9.0.1") && !pings("s1", "10.9.0.12"));
+        eventually("the server lease ends", || !site.pings("s1", "10.9.0.1"));
+    });
+}
+
+#[test]
 fn a_killed_director_is_noticed_at_once_and_leaves_its_record() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("flight");

@@ -23,10 +23,10 @@ pub fn status_fact(status: &v1::GraceStatus, answered_by: &str) -> Option<(&'sta
     let names = names.join(", ");
     let (label, continues, stops) = if *quorum_lost {
         let director = short(answered_by);
-        let continues = format!("{director} serves {} for another {remaining}", profiles(*continuing));
+        let continues = format!("{director} serves {} for at least {remaining} more", profiles(*continuing));
         ("NO QUORUM", continues, format!("{director} cannot serve {}: {names}", profiles(*stopping)))
     } else {
-        let continues = format!("{} would continue for {remaining}", profiles(*continuing));
+        let continues = format!("{} would continue for at least {remaining}", profiles(*continuing));
         ("without quorum", continues, format!("{} would stop: {names}", profiles(*stopping)))
     };
     let parts: Vec<String> =
@@ -55,7 +55,7 @@ mod tests {
         assert_eq!(status_fact(&status, "directors/d1").unwrap().1, "2 profiles would stop: db, ...");
         let remaining = Some(prost_types::Duration { seconds: 30, nanos: 0 });
         let lost = v1::GraceStatus { quorum_lost: true, continuing: 1, stopping: 1, remaining, ..status };
-        let text = "d1 serves 1 profile for another 30s; d1 cannot serve 1 profile: db";
+        let text = "d1 serves 1 profile for at least 30s more; d1 cannot serve 1 profile: db";
         assert_eq!(status_fact(&lost, "directors/d1"), Some(("NO QUORUM", text.to_owned())));
     }
 }

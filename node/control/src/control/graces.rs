@@ -50,8 +50,7 @@ impl Control {
             self.enforcement.republish();
         }
         let left = self.lease_left(now);
-        let is_news = std::mem::replace(&mut self.had_lease, left.is_some()) != left.is_some();
-        if is_news && !state.longest_grace().is_none() {
+        if std::mem::replace(&mut self.had_lease, left.is_some()) != left.is_some() {
             effects.push(Effect::NotifyAgents(None));
         }
         let requests = self.grace.ask(left, &self.grace_context(state, now));
@@ -76,6 +75,11 @@ impl Control {
     /// The vHBAs that belong in this director's table although another director is their home.
     pub fn stand_ins(&self) -> &StandIns {
         self.grace.stand_ins()
+    }
+
+    /// What agents are to be told about the quorum lease. Each change notifies them.
+    pub fn has_told_lease(&self) -> bool {
+        self.had_lease
     }
 
     pub fn has_server_leases(&self) -> bool {
@@ -104,8 +108,12 @@ impl Control {
 
     /// For the leader: the directors whose grace delays the release of a profile, each with the remaining time.
     pub fn awaited_graces(&self, profile: &Name, now: Moment) -> BTreeMap<Name, Duration> {
-        let leases = self.grants.grantor(self.leadership.term).filter(|_| self.leadership.leads);
-        let awaited = leases.map(|leases| self.releases.awaited_graces(profile, leases)).unwrap_or_default();
+        let Some(leases) = self.grants.grantor(self.leadership.term).filter(|_| self.leadership.leads) else {
+            return BTreeMap::new();
+        };
+        let mut awaited = self.releases.awaited_graces(profile, leases);
+        // A director that still renews its lease is about to report the release.
+        awaited.retain(|director, end| (leases.ends_at(director)..*end).contains(&now));
         awaited.into_iter().map(|(director, end)| (director, end.since(now))).collect()
     }
 

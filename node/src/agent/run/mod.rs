@@ -314,7 +314,7 @@ impl Runner {
 
     fn hear(&mut self, message: DirectorMessage, vm_user: VmUser) {
         let (has, new_key) = (convert::held(&message), self.keys.hear(&message));
-        let has_quorum_lease = message.has_quorum_lease;
+        let has_quorum_lease = !message.lacks_quorum_lease;
         let heard = match convert::read(message, vm_user) {
             Ok(heard) => heard,
             Err(error) => {

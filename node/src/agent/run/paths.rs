@@ -25,11 +25,12 @@ impl Runner {
         let changes: Vec<(Name, Rail)> = self.up.symmetric_difference(&up).cloned().collect();
         self.met.extend(up.iter().cloned());
         self.up = up;
+        for (director, session) in self.attacher.sessions.lock().iter() {
+            let has_path = self.path_table.borrow().alive(&Machine::Director(director.clone()));
+            self.consents.set_reachable(director, has_path && session.is_ok(), clock::now());
+        }
         for (director, rail) in changes {
             let now_up = self.up.contains(&(director.clone(), rail));
-            if !self.path_table.borrow().alive(&Machine::Director(director.clone())) {
-                self.consents.on_unreachable(&director, clock::now());
-            }
             let effects = self.agent.on_path(&director, rail, now_up, clock::now());
             self.act(effects);
             self.follow_vhbas();

@@ -78,6 +78,9 @@ impl Runner {
             has: &self.learnt.has,
             vhbas: self.assigned_vhbas.as_ref(),
             homes: self.agent.routes().filter_map(|(id, route)| Some((id, route.home.clone()?))).collect(),
+            lacks_lease: &|director, profile| {
+                profile.parse().is_ok_and(|profile| self.consents.lacks_lease(director, &profile, crate::clock::now()))
+            },
             report: self.device_report(),
         }))
     }

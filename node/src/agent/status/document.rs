@@ -24,6 +24,8 @@ pub struct Facts<'a> {
     /// None: no director has sent an assignment since the agent started.
     pub vhbas: Option<&'a BTreeMap<AdapterId, Assigned>>,
     pub homes: BTreeMap<AdapterId, Name>,
+    /// Whether a director has no lease for a profile.
+    pub lacks_lease: &'a dyn Fn(&Name, &str) -> bool,
     pub report: DeviceReport,
 }
 
@@ -132,7 +134,7 @@ impl Facts<'_> {
     fn adapter(&self, held: &HeldAdapter) -> Adapter {
         let id = AdapterId(held.adapter);
         let device = self.report.devices.iter().find(|it| it.adapter == held.adapter);
-        let problem = self.adapter_problem(id, device);
+        let problem = self.adapter_problem(held, device);
         let luns = device.iter().flat_map(|it| &it.luns);
         Adapter {
             id: held.adapter,
@@ -155,12 +157,13 @@ impl Facts<'_> {
         }
     }
 
-    fn adapter_problem(&self, id: AdapterId, device: Option<&Device>) -> Option<Problem> {
+    fn adapter_problem(&self, held: &HeldAdapter, device: Option<&Device>) -> Option<Problem> {
+        let id = AdapterId(held.adapter);
         let Some(vhbas) = self.vhbas else {
             return Some(problem(Reason::AgentNotAttached, "no director has confirmed it since the agent started"));
         };
         let Some(device) = device else { return Some(problem(Reason::DeviceNotReported, "its device does not exist")) };
-        match self.homes.get(&id) {
+        match director_in_use(device).as_ref().or(self.homes.get(&id)) {
             _ if !device.problem.is_empty() => {
                 Some(problem(reason_of(device.reason, &device.problem), &device.problem))
             }
@@ -168,12 +171,25 @@ impl Facts<'_> {
             Some(home) if !self.up.iter().any(|(director, _)| director == home) => {
                 Some(problem(Reason::PathDown, &format!("no path to its home, director {home}")))
             }
+            Some(director) if (self.lacks_lease)(director, &held.profile) => {
+                let text = format!("director {director} has no quorum, and no quorum grace for this profile");
+                Some(problem(Reason::NoQuorum, &text))
+            }
             Some(_) => {
                 let vhba = vhbas.get(&id)?;
                 disk_problem(device, &vhba.mask, vhba.has_device_nodes(self.config.vhba.has_block_devices()))
             }
         }
     }
+}
+
+/// Without a quorum, this need not be the home.
+fn director_in_use(device: &Device) -> Option<Name> {
+    let director = match &device.vhba {
+        Some(path) => &path.director,
+        None => &device.carrier.as_ref()?.successor,
+    };
+    director.rsplit('/').next()?.parse().ok()
 }
 
 fn application(report: &ApplicationReport) -> Option<Application> {

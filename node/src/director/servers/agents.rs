@@ -239,7 +239,7 @@ async fn push(
                 && last.directors == message.directors
                 && last.timing == message.timing
                 && last.qos == message.qos
-                && last.has_quorum_lease == message.has_quorum_lease
+                && last.lacks_quorum_lease == message.lacks_quorum_lease
         });
         if !(same && message.certificate.is_empty()) && sender.send(Ok(message.clone())).await.is_err() {
             return;

@@ -28,7 +28,6 @@ pub fn assignment(core: &Core, server: &Name) -> DirectorMessage {
     });
     let profiles = state.profiles_on(server).map(|it| profile(core, &state, it));
     let prepared = state.profiles_prepared_on(server).map(|it| prepared(core, &state, it));
-    let has_grace = state.profiles_on(server).any(|profile| !state.possible_grace(profile).is_none());
     DirectorMessage {
         director: core.own.to_string(),
         revision: state.told_revision().0,
@@ -37,7 +36,7 @@ pub fn assignment(core: &Core, server: &Name) -> DirectorMessage {
         founded: state.founded_at().unwrap_or_default(),
         timing: state.timing().map(timing),
         qos: state.is_qos_active().then(|| qos(&state, server)),
-        has_quorum_lease: has_grace && core.control.lease_left().is_some(),
+        lacks_quorum_lease: !core.control.read(|control| control.has_told_lease()),
         ..DirectorMessage::default()
     }
 }

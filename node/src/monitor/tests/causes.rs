@@ -69,6 +69,21 @@ fn an_outage_is_attributed_to_its_deepest_cause() {
 }
 
 #[test]
+fn a_profile_in_its_grace_has_an_outage_only_if_something_else_fails() {
+    let lose_quorum = |observed: &mut Observed, director: &str| {
+        observed.no_quorum = Some(Cause::new(Reason::NoQuorum, ""));
+        observed.graces.insert(name("a"), [(name(director), std::time::Duration::from_secs(60))].into());
+    };
+    assert_eq!(after(|observed| lose_quorum(observed, "d1")), ["Critical cluster NoQuorum b"]);
+    assert_eq!(after(|observed| lose_quorum(observed, "d3")), ["Critical cluster NoQuorum a b"], "s1 does not use d3");
+    let with_failure = after(|observed| {
+        lose_quorum(observed, "d1");
+        fail_applications(observed);
+    });
+    assert_eq!(with_failure, ["Critical cluster NoQuorum b", "Critical profiles/a ServiceFailed a"]);
+}
+
+#[test]
 fn a_fault_is_critical_only_if_a_profile_depends_on_it() {
     assert_eq!(after(|observed| cut_san(observed, &["d3"])), ["Warning directors/d3 UplinkDown"]);
     let servers_off = ["Critical servers/s1 ServerOffline a b", "Warning servers/s2 ServerOffline"];

@@ -163,7 +163,7 @@ impl Director {
         let revision = state.told_revision();
         Assigned {
             assignment: Assignment { from: self.name.clone(), founded: 0, revision, profiles },
-            has_quorum_lease: self.driver.core.lease_left(self.now(ctx)).is_some(),
+            has_quorum_lease: self.driver.core.has_told_lease(),
             devices,
             prepared,
             services: self.services(name),

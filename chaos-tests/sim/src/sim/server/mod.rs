@@ -165,6 +165,10 @@ impl Server {
             self.act(effects, ctx);
         }
         if !ctx.params.grace.is_none() {
+            for (director, name) in (0..).zip(&ctx.names.directors) {
+                let is_attached = self.attached[usize::from(director)].is_some();
+                self.consents.set_reachable(name, is_attached && self.reaches(director), now);
+            }
             self.consents.tick(now);
             self.follow_disks(ctx);
         }
@@ -228,9 +232,6 @@ impl Server {
                 let (up, _) = ctx.network.perceives(self.node(), Node::Director(director as u8), rail, ctx.now);
                 if std::mem::replace(&mut self.up[director][rail.index()], up) != up {
                     changed = true;
-                    if !self.reaches(director as u8) {
-                        self.consents.on_unreachable(name, self.clock.moment(ctx.now));
-                    }
                     let effects = self.agent.on_path(name, rail, up, self.clock.moment(ctx.now));
                     self.act(effects, ctx);
                 }

@@ -42,7 +42,7 @@ pub(super) fn removal(core: &Core, director: &Name) -> Disruption {
 fn describe_quorum(voters: usize, reachable: usize) -> String {
     let quorum = voters / 2 + 1;
     let tolerance = match reachable.saturating_sub(quorum) {
-        0 => "the next failure of a director stops all traffic".to_owned(),
+        0 => "the next failure of a director stops all traffic that has no quorum grace".to_owned(),
         1 => "the cluster survives the failure of one more director".to_owned(),
         losses => format!("the cluster survives the failure of {losses} more directors"),
     };
