@@ -6,44 +6,15 @@
 
 use std::collections::BTreeMap;
 
-use serde::{Deserialize, Serialize};
 use twinrail_proto::domain::{
     AdminState, Director, DirectorId, DirectorRole, Name, Profile, QuorumGrace, ResourceKey, ResourceKind, Revision,
     Server,
 };
 
 use super::draft::Changes;
+use super::record::{FormerGrace, GraceRecord};
 use super::stored_resource::StoredResource;
 use super::{Operation, State};
-
-/// It is not part of any resource, so it changes no etag and causes no event.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-#[serde(default)]
-pub(super) struct GraceRecord {
-    cluster: QuorumGrace,
-    former: BTreeMap<DirectorId, FormerGrace>,
-    /// The machines that are confirmed off, each with the revision of the confirmation. They get and give no grace.
-    directors_off: BTreeMap<DirectorId, Revision>,
-    servers_off: BTreeMap<Name, Revision>,
-    /// The last change of this record.
-    revision: Revision,
-}
-
-/// The longest grace and lease that a director may be using if it has not applied `revision`. They count for all
-/// profiles.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct FormerGrace {
-    pub grace: QuorumGrace,
-    /// 0 if the lease was not shortened.
-    pub lease_ms: u64,
-    pub revision: Revision,
-}
-
-impl GraceRecord {
-    pub fn is_empty(&self) -> bool {
-        *self == Self::default()
-    }
-}
 
 /// A drained director or a witness has no grace, so that it can be stopped or removed without a confirmation.
 fn has_grace(director: &Director) -> bool {

@@ -56,11 +56,10 @@ use twinrail_proto::domain::{
 pub use bandwidth::{Link, LinkLoad, LinkSpeeds, reservable};
 pub use command::{Command, MoveStep, Operation, ProfileSpec, ServiceAction, VhbaSpec, VnicSpec};
 pub use compatibility::{Vocabulary, rules};
-pub use grace::FormerGrace;
 pub use invariants::Violation;
 pub use outcome::{Applied, Audience, Change, Effect, Event, Outcome};
 pub use pool_usage::PoolUsage;
-pub use record::{AuditEntry, Branch, Former, RequestId, Versioned};
+pub use record::{AuditEntry, Branch, Former, FormerGrace, RequestId, Versioned};
 pub use rejection::{Rejection, RejectionKind, Unfitness};
 pub use task_change::TaskChange;
 

@@ -5,12 +5,12 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use serde::{Deserialize, Serialize};
 use twinrail_proto::domain::{
     Acknowledgement, AdapterId, ClusterProblem, Director, DirectorId, FailoverReceipt, KeyId, Lan, MacAddress, Name,
-    Pool, Profile, QosPolicy, ResourceKey, Revision, San, Server, Task, Template, Timing, UnixMillis, User, Wwn,
+    Pool, Profile, QosPolicy, QuorumGrace, ResourceKey, Revision, San, Server, Task, Template, Timing, UnixMillis,
+    User, Wwn,
 };
 
 use super::Change;
 use super::bandwidth::{Link, LinkSpeeds};
-use super::grace::GraceRecord;
 
 /// The point at which a recovered or restored cluster diverged from the former cluster.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -18,6 +18,35 @@ pub struct Branch {
     pub id: u64,
     /// The last revision that the branch shares with the former cluster.
     pub from: Revision,
+}
+
+/// The quorum grace. It is not part of any resource, so it changes no etag and causes no event.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub(super) struct GraceRecord {
+    pub cluster: QuorumGrace,
+    pub former: BTreeMap<DirectorId, FormerGrace>,
+    /// The machines that are confirmed off, each with the revision of the confirmation. They get and give no grace.
+    pub directors_off: BTreeMap<DirectorId, Revision>,
+    pub servers_off: BTreeMap<Name, Revision>,
+    /// The last change of this record.
+    pub revision: Revision,
+}
+
+/// The longest grace and lease that a director may be using if it has not applied `revision`. They count for all
+/// profiles.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct FormerGrace {
+    pub grace: QuorumGrace,
+    /// 0 if the lease was not shortened.
+    pub lease_ms: u64,
+    pub revision: Revision,
+}
+
+impl GraceRecord {
+    pub fn is_empty(&self) -> bool {
+        *self == Self::default()
+    }
 }
 
 /// A client's ID for one request: 1 to 128 printable ASCII characters. Clients should send a UUID (AIP-155).
