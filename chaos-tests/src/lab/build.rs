@@ -161,6 +161,10 @@ fn rails_script(machine: &Machine, layout: &Layout) -> Result<String> {
         let address = layout.rail_address(machine.kind, rail).context("this machine is on no rail")?;
         let (no_ipv6, network) = if address.is_ipv4() { (1, "24") } else { (0, "64 nodad") };
         writeln!(script, "echo {no_ipv6} > /proc/sys/net/ipv6/conf/{device}/disable_ipv6")?;
+        if address.is_ipv6() {
+            // A machine reaches its own rail address through this device, as `cluster backup` does.
+            writeln!(script, "echo 0 > /proc/sys/net/ipv6/conf/lo/disable_ipv6")?;
+        }
         writeln!(script, "ip addr add {address}/{network} dev {device}")?;
         writeln!(script, "ip link set {device} up")?;
     }
