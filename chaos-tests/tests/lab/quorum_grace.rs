@@ -15,7 +15,7 @@ use twinrail_chaos_tests::lab::{Cli, Lab, Layout, remnants, sick};
 use twinrail_chaos_tests::measure::clock::{self, milliseconds};
 use twinrail_proto::domain::DirectorRole::Active;
 
-use crate::harness::{for_sites, in_lab};
+use crate::harness::{for_sites, in_lab, with_cards};
 
 const WITHIN: Duration = Duration::from_secs(20);
 
@@ -73,6 +73,19 @@ fn traffic_continues_when_two_stores_fail() -> Result<()> {
             ensure!(write.is_err(), "a change was committed without a majority of disks");
             cli.wait_until("cluster show", WITHIN, has_lost_quorum).map(drop)
         })
+    })
+}
+
+#[test]
+fn without_a_grace_the_server_reports_the_lost_quorum() -> Result<()> {
+    with_cards(Layout::of(&[("d1", Active), ("d2", Active)], 1), &["s1"], |lab, _| {
+        let on_server = lab.cli("s1")?;
+        lab.partition(&["d1"], &["d2"])?;
+        on_server.wait_until("server status", WITHIN, |status| {
+            status["ready"] == false && status.to_string().contains("REASON_NO_QUORUM")
+        })?;
+        lab.heal()?;
+        on_server.run("server wait --timeout 60s").map(drop)
     })
 }
 
@@ -171,7 +184,8 @@ fn a_move_waits_until_a_cut_off_server_is_confirmed_off() -> Result<()> {
 /// d3 still believes that the profile is on s1, and tells s1 so.
 fn the_old_server_gets_no_grace_after_its_boot(lab: &mut Lab, site: &Site) -> Result<()> {
     lab.power_on("s1")?;
-    lab.cli("s1")?.wait_until("server status", WITHIN, |status| status.to_string().contains("REASON_NO_QUORUM"))?;
+    lab.cli("s1")?
+        .wait_until("server status", WITHIN, |status| status["assigned"] == true && status["ready"] == false)?;
     std::thread::sleep(lease());
     let shown = lab.cli("d3")?.run("cluster show")?;
     ensure!(shown.contains("d3 cannot serve 1 profile: shop"), "{shown}");
