@@ -137,7 +137,7 @@ impl State {
         self.directors[id].has_replaced = false;
     }
 
-    /// The session carries no more commands or responses.
+    /// The session passes no more commands or responses.
     fn set_session(&mut self, id: Id, session: Session) {
         (self.directors[id].session, self.directors[id].queued) = (session, None);
         self.is_attached &= self.attach.director != id;

@@ -39,7 +39,7 @@ pub struct Worker {
     thread: usize,
     place: Place,
     homes: Homes,
-    /// Whether the thread may carry, and whether it has a quorum lease, as all homes were told. None: some were not.
+    /// Whether the thread may serve, and whether it has a quorum lease. `None` until every home has been notified.
     told: Option<(bool, bool)>,
     leases: Leases,
     guard: StallGuard,

@@ -4,7 +4,7 @@
 //! |---|---|
 //! | `control` | drives `twinrail_control`, as `node/src/director/control` does |
 //! | `log`, `election` | applies what is committed, takes snapshots, stands for election |
-//! | `lease`, `grace`, `agents` | carry the core's messages to other directors and to servers |
+//! | `lease`, `grace`, `agents` | send the core's messages to other directors and to servers |
 //! | `calls`, `planning` | the API |
 //! | `moves` | asks servers about services, and commits the steps of moves |
 //! | `frames`, `candidate`, `announce`, `vhbas` | the datapath |
