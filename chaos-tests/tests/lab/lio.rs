@@ -14,7 +14,7 @@ use twinrail_chaos_tests::lab::storage::{PROFILE, SAN, plan_disk, port};
 
 use crate::harness::in_lab;
 use crate::iscsi_test_cu::compare_at;
-use crate::vhba_check::{needs_the_fence, stays_consistent};
+use crate::vhba_check::{needs_the_fence, stays_consistent, stays_consistent_without_a_quorum};
 
 const FOLLOWED_WITHIN: Duration = Duration::from_secs(20);
 const TAKEOVERS: usize = 6;
@@ -26,6 +26,12 @@ const QUICK_TESTS: &str = "ALL.Inquiry,ALL.ModeSense6,ALL.ReadCapacity*,ALL.Repo
 #[ignore = "needs LIO: `make test-guest` runs it"]
 fn nothing_is_lost_through_takeovers_between_portal_groups() -> Result<()> {
     stays_consistent(Make::Lio, Slowness::for_the_guest(1), TAKEOVERS)
+}
+
+#[test]
+#[ignore = "needs LIO: `make test-guest` runs it"]
+fn a_stand_in_ends_the_session_in_another_portal_group() -> Result<()> {
+    stays_consistent_without_a_quorum(Make::Lio, Slowness::for_the_guest(1))
 }
 
 #[test]

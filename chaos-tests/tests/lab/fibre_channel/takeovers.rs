@@ -6,6 +6,7 @@ use anyhow::{Context, Result, ensure};
 use rustix::process::Signal;
 use twinrail_chaos_tests::consistency::running::RunningLoad;
 use twinrail_chaos_tests::consistency::verdict::Verdict;
+use twinrail_chaos_tests::consistency::without_quorum;
 use twinrail_chaos_tests::lab::Lab;
 use twinrail_chaos_tests::lab::array::{FcArray, Slowness};
 use twinrail_chaos_tests::lab::fibre_channel::Fabric;
@@ -57,6 +58,34 @@ fn without_the_reset_the_check_finds_late_writes() -> Result<()> {
     let verdict = run(false, true)?;
     ensure!(verdict.stale + verdict.lost > 0, "the check proves nothing");
     Ok(())
+}
+
+#[test]
+#[ignore = "runs in the guest"]
+fn a_stand_in_logs_in_without_a_quorum() -> Result<()> {
+    let mut array = FcArray::start()?;
+    Lab::with(layout(1, "")?, |lab| {
+        let cli = deploy(lab, &mut array, "", Some(SLOWNESS))?;
+        let load = RunningLoad::start_paced(&lab.export(&cli, 1)?, 1, load_rest())?;
+        without_quorum::begin(lab, &cli)?;
+        let home = cli.stale().vhba(VHBA)?.home().to_owned();
+        let other = lab.cli(&lab.layout.another_director(&home)?)?.stale();
+        let serves = |is_at_home: bool| {
+            other.wait_for_vhba(VHBA, WITHIN, |vhba| (vhba.director_in_use() == home) == is_at_home)?;
+            let answers = load.progress()?;
+            wait_until(WITHIN, "the load to continue", || Ok(load.progress()? > answers + COMMANDS))
+        };
+        serves(true).context("the home must keep its port")?;
+        // Only the guard can delete the frozen home's port.
+        lab.pause(&home)?;
+        serves(false).context("at the stand-in")?;
+        lab.resume(&home)?;
+        serves(true).context("after the return")?;
+        let verdict = Verdict::new(&load.finish()?, Vec::new());
+        ensure!(verdict.is_clean() && array.fabric.switch().evictions == 0, "{verdict}");
+        lab.layout.director_names().iter().try_for_each(|director| lab.kill(director))?;
+        wait_for_ports(0)
+    })
 }
 
 fn run(second_login_wins: bool, skip_fence: bool) -> Result<Verdict> {
