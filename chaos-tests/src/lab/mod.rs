@@ -185,15 +185,21 @@ impl Lab {
 
 impl Drop for Lab {
     fn drop(&mut self) {
+        let has_failed = self.keep_logs || std::thread::panicking();
         self.services.clear();
-        self.machines.values_mut().for_each(|machine| machine.process = None);
+        for mut process in self.machines.values_mut().filter_map(|machine| machine.process.take()) {
+            // A fatal signal leaves nothing in the process's log.
+            if has_failed && let Ok(Some(status)) = process.exit_status() {
+                eprintln!("{} of lab {} had exited: {status}", process.label(), self.id);
+            }
+        }
         self.registration.tear_down();
         if !self.layout.verbs.is_empty()
             && let Err(error) = rdma::wait_until_removed(&self.id)
         {
             eprintln!("could not fully remove lab {}: {error:#}", self.id);
         }
-        if self.keep_logs || std::thread::panicking() {
+        if has_failed {
             eprintln!("the logs of lab {} are in {}", self.id, self.run_dir.display());
         } else if let Err(error) = std::fs::remove_dir_all(&self.run_dir) {
             eprintln!("could not remove the logs of lab {} from {}: {error}", self.id, self.run_dir.display());

@@ -79,8 +79,12 @@ impl Process {
     }
 
     pub fn is_running(&mut self) -> Result<bool> {
-        let status = self.child.try_wait().with_context(|| format!("could not get the status of {}", self.label))?;
-        Ok(status.is_none())
+        Ok(self.exit_status()?.is_none())
+    }
+
+    /// `None` while it runs.
+    pub fn exit_status(&mut self) -> Result<Option<ExitStatus>> {
+        self.child.try_wait().with_context(|| format!("could not get the status of {}", self.label))
     }
 }
 

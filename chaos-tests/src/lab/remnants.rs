@@ -265,14 +265,18 @@ fn kill_with_threads(pid: Pid) {
 pub(super) fn kill_all(namespace: &str) -> Result<()> {
     let end = Instant::now() + setting::patience(GONE_WITHIN);
     loop {
-        let pids = processes(namespace)?;
+        let mut pids = processes(namespace)?;
         if pids.is_empty() {
             return Ok(());
         }
         if Instant::now() > end {
             bail!("processes in namespace {namespace} survived SIGKILL: {pids:?}");
         }
-        pids.iter().copied().filter(is_device_daemon).for_each(kill_with_threads);
+        if pids.iter().any(is_device_daemon) {
+            pids.iter().copied().filter(is_device_daemon).for_each(kill_with_threads);
+            // That can take seconds, after which the other IDs may belong to processes outside this lab.
+            pids = processes(namespace)?;
+        }
         for pid in &pids {
             // One that ended by itself since it was listed is as good as killed.
             kill_process(*pid, Signal::KILL).ok();

@@ -32,6 +32,7 @@ stop)
     if [ ! -e "$pid_file" ]; then exit 0; fi
     pid=$(cat "$pid_file")
     rm "$pid_file"
-    if [ -e "/proc/$pid" ]; then kill "$pid"; fi
+    # If httpd has died, its ID may now belong to a process outside this server.
+    if [ "/proc/$pid/ns/net" -ef /proc/self/ns/net ]; then kill "$pid"; fi
     ;;
 esac
