@@ -4,11 +4,11 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result};
 use twinrail_proto::domain::Rail;
 
 use super::{Fault, Interruption, Struck};
-use crate::lab::cluster::ELECTS_WITHIN;
+use crate::lab::cluster::{ClusterView, ELECTS_WITHIN};
 use crate::lab::scenario::RETURNS_WITHIN;
 use crate::lab::shell;
 use crate::lab::storage::{SAN, TARGET};
@@ -46,8 +46,10 @@ pub const REINSTALL: Fault = Fault {
     },
     heal: |world, _, struck| {
         let director = &struck.subject;
-        let cluster = world.cli()?.wait_for_cluster(ELECTS_WITHIN, |cluster| !cluster.leader.is_empty())?;
-        ensure!(!cluster.is_alive(director), "{director} lost its store, but `cluster show` lists it as a voter");
+        // The hold may be shorter than the time in which the others notice the restart.
+        let is_refused = |cluster: &ClusterView| !cluster.leader.is_empty() && !cluster.is_alive(director);
+        let noticed = world.cli()?.wait_for_cluster(ELECTS_WITHIN, is_refused);
+        noticed.with_context(|| format!("{director} lost its store, but `cluster show` lists it as a voter"))?;
         world.lab.kill(director)?;
         if world.has_grace {
             world.obey(&format!("director confirm-off {director}"))?;
