@@ -143,7 +143,7 @@ bench-api: release
 	@target/release/lab bench api
 
 bench-lan: release
-	@target/release/lab bench lan
+	@target/release/lab bench lan filters
 
 bench-failover: release
 	@target/release/lab bench failover rails many

@@ -41,6 +41,11 @@ enum cause {
 	LOOPED,
 	NO_UPLINK,
 	RAIL_REFUSED,
+	WRONG_ADDRESS,
+	ROUTER_MESSAGE,
+	NOT_A_PEER,
+	ACCESS_LIST,
+	UNPARSABLE,
 	CAUSES,
 };
 
@@ -49,8 +54,9 @@ struct cell {
 	volatile __u64 control[8];
 	__u64 frames[2], octets[2];
 	__u64 fragmented, unused[3];
-	__u64 drops[CAUSES];
+	__u64 drops[24];
 };
+_Static_assert(CAUSES <= 24, "a cell has no counter for a cause");
 
 // The control words of the machine. LEASE_END is the end of its last lease, whether from a quorum or from a server.
 enum { LEASE_END, BYPASS, QUORUM_LEASE_END };

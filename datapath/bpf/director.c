@@ -7,6 +7,8 @@
 #define CELLS 32768
 #include "common.h"
 
+#include "filter.h"
+
 // The control words of a vNIC: see src/director/following.rs. FOLLOWING is what its server said last. It has the rails,
 // CHOSEN and the epoch; 0: the server has not said that it uses the tunnel. LEFT_IN is the epoch of its farewell.
 enum { FOLLOWING, LAST_CHOICE, LEFT_IN, SERVER_LEASE_END };
@@ -24,7 +26,8 @@ struct vnic {
 	__u64 epoch;
 	__u32 adapter, server, port, flags, vlan;
 	__u8 mac[8];
-	__u32 unused;
+	// 0 if it has none.
+	__u32 filter;
 };
 
 // The members of a VLAN are a list: each one leads to the next, and 0 leads to the first.
@@ -184,11 +187,23 @@ static __always_inline bool address_server(struct __sk_buff *skb, struct found *
 	return address(skb, it->cell, TO_SERVER, to);
 }
 
+// Whether the vNIC's filter drops the frame, which is then counted.
+static __always_inline bool is_filtered(struct __sk_buff *skb, struct found *it, enum direction direction)
+{
+	__u32 filter = it->vnic->filter;
+	enum cause cause = filter ? apply_filter(skb, filter, direction) : CAUSES;
+	if (cause != CAUSES)
+		drop(it->cell, cause);
+	return cause != CAUSES;
+}
+
 // The frame has the tag that it has on the LAN.
 static __always_inline int deliver(struct __sk_buff *skb, struct found *it)
 {
 	if (!is_tunnelled(skb, it, skb->vlan_present))
 		return to_user_space(skb, it->vnic->port);
+	if (is_filtered(skb, it, TO_SERVER))
+		return TC_ACT_SHOT;
 	if (!(it->vnic->flags & TRUNK) && skb->vlan_present && bpf_skb_vlan_pop(skb))
 		return drop(it->cell, RAIL_REFUSED);
 	clamp_mss(skb, room_to(it->vnic->server));
@@ -247,6 +262,10 @@ static long flood_member(__u32 index, struct flood *flood)
 		flood->needs_user_space = NEEDS_USER_SPACE;
 		return 0;
 	}
+	// Removing the outer tag would hide a second one from the filter.
+	set_tag(flood, it.vnic->flags & TRUNK || it.vnic->filter);
+	if (is_filtered(flood->skb, &it, TO_SERVER))
+		return 0;
 	set_tag(flood, it.vnic->flags & TRUNK);
 	if (address_server(flood->skb, &it, true))
 		bpf_clone_redirect(flood->skb, tunnel, 0);
@@ -381,6 +400,8 @@ SEC("classifier") int from_tunnel(struct __sk_buff *skb)
 		return drop(it.cell, cause);
 	__u64 epoch = whole_epoch(&it, &arrival);
 	follow(&it, epoch);
+	if (is_filtered(skb, &it, FROM_SERVER))
+		return TC_ACT_SHOT;
 	count(it.cell, FROM_SERVER, frame_length(skb));
 	if (!tag_for_lan(skb, it.vnic, TAG_PRIORITY(it.cell->control[QOS])))
 		return drop(it.cell, WRONG_VLAN);

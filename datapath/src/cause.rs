@@ -64,6 +64,16 @@ causes! {
     WrongMac => "wrong_mac",
     /// A VLAN, or a tag, that the adapter may not use.
     WrongVlan => "wrong_vlan",
+    /// The source IP address is not one that the adapter may use.
+    WrongAddress => "wrong_address",
+    /// Only a router or a DHCP server may send it.
+    RouterMessage => "router_message",
+    /// The adapter is isolated, and the other end is not one of its peers.
+    NotAPeer => "not_a_peer",
+    /// An access list denies it.
+    AccessList => "access_list",
+    /// The adapter has a filter, which cannot check this frame.
+    Unparsable => "unparsable",
     /// An address that bridges never relay (IEEE 802.1Q, 8.6.3).
     BridgeLocal => "bridge_local",
     /// The server must not send now: its profile is being released.

@@ -6,6 +6,7 @@ use twinrail_proto::rail::{
 };
 
 use crate::arena::{Arena, Piece};
+use crate::filter::Frame;
 use crate::head::Head;
 
 const ADDRESSES_LENGTH: usize = 12;
@@ -72,6 +73,10 @@ impl FrameView {
         };
         let segment = transport + usize::from(header) + usize::from(self.offload.segment_size);
         Some((segment.min(self.frame_length(false)) - ETHERNET_HEADER_LENGTH) as u32)
+    }
+
+    pub(crate) fn for_filter<'a>(&'a self, arena: &'a Arena) -> Frame<'a> {
+        Frame { offload: &self.offload, ethernet: &self.ethernet, payload: arena.piece(self.payload) }
     }
 
     /// The VLAN of the tag; 0 without one, and for a tag that gives a priority only.

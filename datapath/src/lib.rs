@@ -36,6 +36,7 @@ mod error;
 mod event;
 mod exchange;
 mod fast_map;
+mod filter;
 mod flow;
 mod frame;
 pub mod head;
@@ -75,6 +76,7 @@ pub use director::{
 pub use edge::kernel::{mac_of, port_state};
 pub use error::{EdgeError, KernelError, Problem, PublishReport, StartError};
 pub use event::{Event, Events};
+pub use filter::{Filter, RuleMatches};
 pub use kernel::{DatapathKind, remove_remnants};
 pub use lease::{Grant, Lease, Pause, StallGuard};
 pub use liveness::DownCause;

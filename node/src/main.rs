@@ -33,6 +33,7 @@ struct Arguments {
 }
 
 #[derive(Subcommand)]
+#[expect(clippy::large_enum_variant, reason = "a process has one")]
 enum Command {
     /// Run a director (--config), or manage the cluster's directors.
     ///

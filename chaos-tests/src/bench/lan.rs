@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
-use twinrail_proto::domain::DirectorRole;
+use twinrail_proto::domain::{DirectorRole, MAX_RULES};
 
 use super::Sides;
 use super::table::{median, ratio, table};
@@ -72,6 +72,36 @@ fn compare(sides: Sides, layout: &Layout) -> Result<()> {
     }
     let names: Vec<&str> = ways.iter().map(|(_, way)| way.name).collect();
     print(&names, &rounds);
+    Ok(())
+}
+
+/// The same vNIC with and without restrictions, in turns.
+pub fn filters() -> Result<()> {
+    let denials = (0..MAX_RULES - 2).map(|rule| format!("deny {} tcp port {}", ["in", "out"][rule % 2], rule + 1));
+    let rules: Vec<String> = denials.chain(["allow in", "allow out"].map(str::to_owned)).collect();
+    let layout = Layout::of(&[("d1", DirectorRole::Active)], 1);
+    println!("Server to LAN with enforced addresses and 64 rules, of which the last match; median of {ROUNDS} rounds");
+    let mut out = table(&["", "TCP 1 stream Gbit/s", "4 streams", "64-byte kpps"]);
+    for datapath in [("kernel", layout.clone()), ("user space", layout.in_user_space())] {
+        let (scenario, way) = twinrail(datapath)?;
+        let (lab, cli) = (&scenario.lab, scenario.cli()?);
+        cli.set_access_list("create", "long", &rules)?;
+        let measure = |options: &str| {
+            cli.run(&format!("vnic update web-1/eth0 --allow-source {} {options}", way.source))?;
+            anyhow::Ok([tcp(lab, &way, "1")?, tcp(lab, &way, "4")?, small_frames(lab, &way)?])
+        };
+        let round = |_| {
+            let without = measure("--enforce-addresses=false --access-list none")?;
+            Ok([without, measure("--enforce-addresses --access-list long")?])
+        };
+        let rounds = (0..ROUNDS).map(round).collect::<Result<Vec<_>>>()?;
+        let cell = |column: usize| {
+            let [without, with] = [0, 1].map(|side| median(rounds.iter().map(|round| round[side][column])));
+            format!("{with:.1} ({})", ratio(with, without))
+        };
+        out.add_row([way.name.to_owned(), cell(0), cell(1), cell(2)]);
+    }
+    println!("{out}\nIn brackets: ratio to the same vNIC without restrictions.");
     Ok(())
 }
 

@@ -25,6 +25,8 @@ pub enum Benchmark {
     Api,
     /// Throughput, packet rate and latency, compared with kernel VXLAN and a veth pair.
     Lan,
+    /// Throughput with an access list of 64 rules, compared with none.
+    Filters,
     /// Failover gap compared with keepalived; gaps of planned moves.
     Failover,
     /// Gaps when a rail is cut and restored.
@@ -75,6 +77,8 @@ pub fn run(options: &BenchOptions) -> Result<()> {
         Benchmark::Api => api::run(sides),
         Benchmark::Lan => lan::run(sides),
         Benchmark::Failover => failover::run(sides),
+        Benchmark::Filters if sides.twinrail => lan::filters(),
+        Benchmark::Filters => Ok(()),
         Benchmark::Rails if sides.twinrail => planned::rails(),
         Benchmark::Many if sides.twinrail => many::run(),
         Benchmark::Portals if sides.twinrail => portals::run(),

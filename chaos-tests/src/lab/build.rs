@@ -40,7 +40,7 @@ pub fn build(layout: Layout) -> Result<Lab> {
     let fabric = Namespace::create(id.namespace("fabric"))?;
     let machines = create_machines(&id, &layout)?;
     if layout.secure {
-        super::security::prepare(&run_dir)?;
+        super::security::prepare(&layout, &run_dir)?;
     }
     mount_small_disk(&layout, &run_dir)?;
     build_fabric(&fabric, &layout)?;

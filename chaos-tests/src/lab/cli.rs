@@ -52,6 +52,12 @@ impl Cli {
         shell::run(&mut self.command(line))
     }
 
+    /// Runs `access-list create` or `access-list update`.
+    pub fn set_access_list(&self, verb: &str, name: &str, rules: &[impl AsRef<str>]) -> Result<()> {
+        let mut command = self.command(&format!("access-list {verb} {name}"));
+        shell::run(command.args(rules.iter().flat_map(|rule| ["--rule", rule.as_ref()]))).map(drop)
+    }
+
     /// Runs a command line and gives what it printed on standard error.
     pub fn remarks(&self, line: &str) -> Result<String> {
         let output = self.command(line).output()?;

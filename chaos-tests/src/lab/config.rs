@@ -104,7 +104,7 @@ fn render(layout: &Layout, id: &LabId, name: &str, kind: MachineKind) -> Result<
     let is_director = matches!(kind, MachineKind::Director { .. });
     let mut extra = if is_director { layout.director_extra.clone() } else { server_extra(layout, &data) };
     if layout.secure && is_director {
-        set_default(&mut extra, "security", "dir", &security::ca_folder(&run_dir));
+        set_default(&mut extra, "security", "dir", &security::ca_folder_of(layout, &run_dir, name));
         set_default(&mut extra, "listen", "socket", &security::socket(&run_dir, name));
     } else if layout.secure {
         extra.entry("security").or_insert_with(|| toml::Table::new().into());

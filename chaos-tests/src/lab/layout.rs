@@ -156,6 +156,8 @@ pub struct Layout {
     pub flight_recorder: bool,
     /// Every machine has `[security]`, with the keys of [`super::security`].
     pub secure: bool,
+    /// Each director has its own copy of the CA, which a rotation needs.
+    pub separate_cas: bool,
     pub authenticates_frames: bool,
     /// `cipher` in `[rails]` of every machine.
     pub cipher: Option<&'static str>,
@@ -207,6 +209,7 @@ impl Layout {
             small_disk: None,
             flight_recorder: true,
             secure: std::env::var_os(OPEN_VARIABLE).is_none(),
+            separate_cas: false,
             default_timing: false,
             director_extra: toml::Table::new(),
             server_extra: toml::Table::new(),

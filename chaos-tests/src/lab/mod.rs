@@ -30,6 +30,7 @@ pub mod card;
 pub mod cli;
 pub mod cluster;
 pub mod config;
+pub mod counters;
 pub mod dhcp;
 mod faults;
 pub mod fibre_channel;

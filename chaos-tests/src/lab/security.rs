@@ -25,13 +25,21 @@ pub fn ca_folder(run_dir: &Path) -> PathBuf {
     run_dir.join(CA)
 }
 
+pub fn ca_folder_of(layout: &Layout, run_dir: &Path, director: &str) -> PathBuf {
+    if layout.separate_cas { run_dir.join(format!("{CA}-{director}")) } else { ca_folder(run_dir) }
+}
+
 pub fn socket(run_dir: &Path, director: &str) -> PathBuf {
     run_dir.join(format!("{director}.sock"))
 }
 
 /// Before anything starts. The operator has a director's certificate, so no user has to be created for it.
-pub(super) fn prepare(run_dir: &Path) -> Result<()> {
-    Authority::generate(CLUSTER)?.write(&ca_folder(run_dir))?;
+pub(super) fn prepare(layout: &Layout, run_dir: &Path) -> Result<()> {
+    let authority = Authority::generate(CLUSTER)?;
+    authority.write(&ca_folder(run_dir))?;
+    for director in layout.director_names().iter().filter(|_| layout.separate_cas) {
+        authority.write(&ca_folder_of(layout, run_dir, director))?;
+    }
     files::write(run_dir, PASSPHRASE_FILE, PASSPHRASE.as_bytes())?;
     certify(&ca_folder(run_dir), &run_dir.join(OPERATOR), principal(CLUSTER, Kind::Director, OPERATOR)?)
 }

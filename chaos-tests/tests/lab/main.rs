@@ -53,6 +53,7 @@ mod recovery;
 mod renames;
 mod renumbered;
 mod repairs;
+mod restrictions;
 mod roles;
 mod rolling_upgrade;
 mod safe_changes;

@@ -43,7 +43,9 @@ pub(super) struct Progress {
 /// Where a path stands.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Agreement {
-    pub(super) key: RailKey,
+    /// Each direction is derived from the key with which its sender signs.
+    pub(super) own_key: RailKey,
+    pub(super) peer_key: RailKey,
     pub(super) addresses: (IpAddr, IpAddr),
     pub round: Round,
     pub own: Stage,
@@ -65,16 +67,16 @@ impl Progress {
 
 impl Agreement {
     pub fn inbound(&self) -> Association {
-        self.association((self.addresses.1, self.round.peer), (self.addresses.0, self.round.own))
+        association(self.peer_key, (self.addresses.1, self.round.peer), (self.addresses.0, self.round.own))
     }
 
     pub fn outbound(&self) -> Association {
-        self.association((self.addresses.0, self.round.own), (self.addresses.1, self.round.peer))
+        association(self.own_key, (self.addresses.0, self.round.own), (self.addresses.1, self.round.peer))
     }
+}
 
-    fn association(&self, (from, sender): (IpAddr, u64), (to, receiver): (IpAddr, u64)) -> Association {
-        let secret = self.key.derive(from, to, &[b"esp", &sender.to_be_bytes(), &receiver.to_be_bytes()]);
-        let spi = u32::from_be_bytes(std::array::from_fn(|at| secret[28 + at])).max(FIRST_SPI);
-        Association { id: AssociationId { from, to, spi }, key: std::array::from_fn(|at| secret[at]) }
-    }
+fn association(key: RailKey, (from, sender): (IpAddr, u64), (to, receiver): (IpAddr, u64)) -> Association {
+    let secret = key.derive(from, to, &[b"esp", &sender.to_be_bytes(), &receiver.to_be_bytes()]);
+    let spi = u32::from_be_bytes(std::array::from_fn(|at| secret[28 + at])).max(FIRST_SPI);
+    Association { id: AssociationId { from, to, spi }, key: std::array::from_fn(|at| secret[at]) }
 }

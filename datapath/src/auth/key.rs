@@ -25,6 +25,30 @@ pub enum Cipher {
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub struct RailKey(pub [u8; 32]);
 
+/// While the CA is replaced, a peer may sign with either of two keys, and may change from one to the other at any time.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct RailKeys {
+    pub signing: RailKey,
+    pub other: Option<RailKey>,
+}
+
+impl RailKeys {
+    /// The signing key comes first.
+    pub(super) fn accepted(self) -> impl Iterator<Item = RailKey> {
+        std::iter::once(self.signing).chain(self.other)
+    }
+
+    pub(super) fn accepts(self, key: RailKey) -> bool {
+        self.accepted().any(|accepted| accepted == key)
+    }
+}
+
+impl From<RailKey> for RailKeys {
+    fn from(signing: RailKey) -> Self {
+        Self { signing, other: None }
+    }
+}
+
 impl fmt::Debug for RailKey {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("RailKey")

@@ -9,7 +9,7 @@ use arc_swap::ArcSwap;
 use twinrail_proto::domain::{Rail, RailAddresses};
 use twinrail_proto::rail::{AUTH_LENGTH, HEADER_LENGTH};
 
-use super::key::{Cipher, RailKey};
+use super::key::{Cipher, RailKeys};
 use super::path::{PathAuth, TRAILER_LENGTH};
 use super::stream::Handshake;
 use crate::Cause;
@@ -76,14 +76,17 @@ impl Keyring {
         self.policy = policy;
     }
 
-    /// Replaces all keys. A path whose key stays goes on in its session.
-    pub fn set(&self, own: RailAddresses, peers: impl IntoIterator<Item = (RailAddresses, RailKey)>) {
+    /// Replaces all keys. A path that keeps one of its keys continues its session and its streams.
+    pub fn set<K: Into<RailKeys>>(&self, own: RailAddresses, peers: impl IntoIterator<Item = (RailAddresses, K)>) {
         let (former, mut paths) = (self.paths.load(), FastMap::default());
-        for (addresses, key) in peers {
+        for (addresses, keys) in peers {
+            let keys = keys.into();
             for (own, peer) in Rail::ALL.map(|rail| (own.on(rail), addresses.on(rail))) {
-                let kept = former.get(&peer).filter(|it| (it.key, it.policy, it.own()) == (key, self.policy, own));
-                let new = || Arc::new(PathAuth::new(key, self.policy, own, peer));
-                paths.entry(peer).or_insert_with(|| kept.cloned().unwrap_or_else(new));
+                let same = former.get(&peer).filter(|it| (it.policy, it.own()) == (self.policy, own));
+                let new = || Arc::new(PathAuth::new(keys, self.policy, own, peer));
+                paths
+                    .entry(peer)
+                    .or_insert_with(|| same.filter(|it| it.change_keys(keys)).cloned().unwrap_or_else(new));
             }
         }
         self.paths.store(Arc::new(paths));
@@ -91,7 +94,7 @@ impl Keyring {
 
     /// For a command stream. None: the peer has no key.
     pub fn handshake(&self, peer: IpAddr) -> Option<Handshake> {
-        self.with(peer, |path| Handshake::new(path.key, path.policy, path.own(), peer))
+        self.paths.load().get(&peer).map(|path| Handshake::new(Arc::clone(path), peer))
     }
 
     /// Greetings tell the peers that this machine wants keys for ESP.

@@ -19,7 +19,7 @@ mod stream;
 mod tests;
 mod window;
 
-pub use key::{Cipher, RailKey, TAG_LENGTH};
+pub use key::{Cipher, RailKey, RailKeys, TAG_LENGTH};
 pub use keyring::{Demands, Keyring, Policy, Proof};
 pub(crate) use path::PathAuth;
 pub use stream::{HANDSHAKE_LENGTH, Handshake, StreamAuth};

@@ -11,6 +11,8 @@
 //!
 //! A machine that goes on from a snapshot of its memory finds its counter behind what its peer has *seen*. It has
 //! used nonces twice then, so it draws a new session.
+//!
+//! A session outlasts a change of the [`RailKeys`]: only its tags are then made with another key.
 
 use std::net::IpAddr;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
@@ -20,7 +22,7 @@ use arc_swap::ArcSwap;
 use twinrail_proto::rail::AUTH_LENGTH;
 
 use super::esp::{Agreement, Progress, Round, Stage};
-use super::key::{Cipher, RailKey, TAG_LENGTH, Tag, TagKey};
+use super::key::{Cipher, RailKey, RailKeys, TAG_LENGTH, Tag, TagKey};
 use super::keyring::{Demands, Policy, Proof};
 use super::window::Window;
 use crate::Cause;
@@ -37,7 +39,8 @@ const STAGE_SHIFT: u8 = 2;
 const LEAP: u64 = 1 << 24;
 
 pub(crate) struct PathAuth {
-    pub(super) key: RailKey,
+    /// Changed only while `received` is locked.
+    keys: ArcSwap<RailKeys>,
     pub(super) policy: Policy,
     own: IpAddr,
     peer: IpAddr,
@@ -61,20 +64,29 @@ struct Received {
 
 struct Session {
     id: u64,
-    key: TagKey,
+    cipher: Cipher,
+    /// One for each accepted key.
+    keys: Vec<(RailKey, TagKey)>,
     window: Window,
-    /// What its newest greeting said, and that one's counter.
-    esp: Option<(u64, Progress)>,
+    newest: Option<Greeting>,
+}
+
+/// What is kept of the peer's newest greeting.
+#[derive(Clone, Copy)]
+struct Greeting {
+    counter: u64,
+    esp: Progress,
+    signed_with: RailKey,
 }
 
 impl PathAuth {
-    pub(super) fn new(key: RailKey, policy: Policy, own: IpAddr, peer: IpAddr) -> Self {
+    pub(super) fn new(keys: RailKeys, policy: Policy, own: IpAddr, peer: IpAddr) -> Self {
         Self {
-            key,
+            keys: ArcSwap::from_pointee(keys),
             policy,
             own,
             peer,
-            sending: ArcSwap::from_pointee(new_session(&key, policy.cipher, (own, peer))),
+            sending: ArcSwap::from_pointee(new_session(&keys.signing, policy.cipher, (own, peer))),
             counter: AtomicU64::new(1),
             peer_signs: AtomicBool::new(false),
             peer_demands_frames: AtomicBool::new(false),
@@ -84,6 +96,34 @@ impl PathAuth {
 
     pub fn own(&self) -> IpAddr {
         self.own
+    }
+
+    pub(super) fn keys(&self) -> RailKeys {
+        **self.keys.load()
+    }
+
+    /// Returns whether the path can continue. It cannot if it has none of these keys, or if its peer signs with another.
+    pub(super) fn change_keys(&self, keys: RailKeys) -> bool {
+        let former = self.keys();
+        if former == keys || !former.accepted().any(|key| keys.accepts(key)) {
+            return former == keys;
+        }
+        let mut received = self.received();
+        self.keys.store(keys.into());
+        if keys.signing != former.signing {
+            let session = self.session();
+            let key = session_key(&keys.signing, self.policy.cipher, (self.own, self.peer), session);
+            self.sending.store((session, key).into());
+            // The keys of ESP change only with the round.
+            received.challenge = rand::random();
+        }
+        let Some(session) = &mut received.session else { return true };
+        session.keys = self.receiving_keys(session.cipher, session.id);
+        session.newest.is_none_or(|greeting| keys.accepts(greeting.signed_with))
+    }
+
+    fn receiving_keys(&self, cipher: Cipher, session: u64) -> Vec<(RailKey, TagKey)> {
+        self.keys().accepted().map(|key| (key, session_key(&key, cipher, (self.peer, self.own), session))).collect()
     }
 
     /// This end's. No key of ESP outlives it, unless its process ends.
@@ -97,8 +137,8 @@ impl PathAuth {
         let seen = received.session.as_ref().map_or(0, |it| it.window.newest());
         let stage = if offers_esp { received.own_stage(Round { own: challenge, peer: echo }) } else { Stage::Absent };
         let (counter, mut trailer) = (self.counter.fetch_add(1, Relaxed), [0; TRAILER_LENGTH]);
-        drop(received);
         let (session, key) = &**self.sending.load();
+        drop(received);
         for (at, number) in [(0, challenge), (8, echo), (16, seen), (25, *session), (33, counter)] {
             trailer[at..at + 8].copy_from_slice(&number.to_be_bytes());
         }
@@ -117,32 +157,31 @@ impl PathAuth {
         let [challenge, echo, seen, id, counter] = [0, 8, 16, 25, 33].map(|at| number(&fields[at..]));
         let (flags, received) = (fields[24], &mut *self.received());
         let is_known = received.session.as_ref().is_some_and(|it| it.id == id);
-        let session = match &mut received.session {
-            Some(known) if known.id == id => known.admit(counter, &[signed], tag).map(|()| known)?,
+        let (signed_with, session) = match &mut received.session {
+            Some(known) if known.id == id => (known.admit(counter, &[signed], tag)?, known),
             other => {
                 let cipher = if flags & AES_GCM == 0 { Cipher::Aegis } else { Cipher::AesGcm };
-                let key = session_key(&self.key, cipher, (self.peer, self.own), id);
-                if !key.verifies(counter, &[signed], tag) {
-                    return Err(Cause::Forged);
-                }
+                let keys = self.receiving_keys(cipher, id);
+                let signed_with = signing_key(&keys, counter, &[signed], tag)?;
                 if echo != received.challenge {
                     received.echo = challenge;
                     return Err(Cause::OtherSession);
                 }
                 received.challenge = rand::random();
-                other.insert(Session { id, key, window: Window::after(counter), esp: None })
+                (signed_with, other.insert(Session { id, cipher, keys, window: Window::after(counter), newest: None }))
             }
         };
         received.echo = challenge;
-        if session.esp.is_none_or(|(newest, _)| newest < counter) {
+        if session.newest.is_none_or(|newest| newest.counter < counter) {
             let round = Round { own: echo, peer: challenge };
-            session.esp = Some((counter, Progress { round, stage: Stage::from_bits(flags >> STAGE_SHIFT) }));
+            let esp = Progress { round, stage: Stage::from_bits(flags >> STAGE_SHIFT) };
+            session.newest = Some(Greeting { counter, esp, signed_with });
         }
         if seen >= self.counter.load(Relaxed) {
             self.counter.fetch_max(seen.saturating_add(LEAP), Relaxed);
             // In its first greeting the peer may speak of this machine's former process.
             if is_known {
-                self.sending.store(new_session(&self.key, self.policy.cipher, (self.own, self.peer)).into());
+                self.sending.store(new_session(&self.keys().signing, self.policy.cipher, (self.own, self.peer)).into());
                 received.challenge = rand::random();
             }
         }
@@ -166,17 +205,17 @@ impl PathAuth {
         let session = received.session.as_mut().ok_or(Cause::OtherSession)?;
         match session.admit(counter, &[header, records], tag) {
             Err(Cause::Replayed) if session.window.admit_late(counter) => Ok(Proof::FramesOnly),
-            admitted => admitted.map(|()| Proof::Trusted),
+            admitted => admitted.map(|_| Proof::Trusted),
         }
     }
 
     /// None: no greeting of the peer was taken yet.
     pub fn agreement(&self) -> Option<Agreement> {
         let received = self.received();
-        let (_, said) = received.session.as_ref()?.esp?;
+        let Greeting { esp: said, signed_with: peer_key, .. } = received.session.as_ref()?.newest?;
         let round = Round { own: received.challenge, peer: said.round.peer };
         let (own, peer) = (received.own_stage(round), said.stage_in(round));
-        Some(Agreement { key: self.key, addresses: (self.own, self.peer), round, own, peer })
+        Some(Agreement { own_key: self.keys().signing, peer_key, addresses: (self.own, self.peer), round, own, peer })
     }
 
     /// The next greetings say so.
@@ -205,12 +244,15 @@ impl Received {
 }
 
 impl Session {
-    fn admit(&mut self, counter: u64, parts: &[&[u8]], tag: &Tag) -> Result<(), Cause> {
-        if !self.key.verifies(counter, parts, tag) {
-            return Err(Cause::Forged);
-        }
-        if self.window.admit(counter) { Ok(()) } else { Err(Cause::Replayed) }
+    /// Returns the key that signed the message.
+    fn admit(&mut self, counter: u64, parts: &[&[u8]], tag: &Tag) -> Result<RailKey, Cause> {
+        let key = signing_key(&self.keys, counter, parts, tag)?;
+        if self.window.admit(counter) { Ok(key) } else { Err(Cause::Replayed) }
     }
+}
+
+fn signing_key(keys: &[(RailKey, TagKey)], counter: u64, parts: &[&[u8]], tag: &Tag) -> Result<RailKey, Cause> {
+    keys.iter().find(|(_, key)| key.verifies(counter, parts, tag)).map(|(key, _)| *key).ok_or(Cause::Forged)
 }
 
 fn new_session(key: &RailKey, cipher: Cipher, ends: (IpAddr, IpAddr)) -> (u64, TagKey) {

@@ -7,11 +7,14 @@
 //!
 //! The magic names the server's cipher, and the director follows it. Every message after that has a tag, and its number in the stream is the nonce.
 //! A message that is altered, repeated, left out or taken from another stream ends the stream.
+//! A stream follows a change of its path's [`RailKeys`], with the same nonces.
 
 use std::net::IpAddr;
+use std::sync::Arc;
 
-use super::key::{Cipher, RailKey, TAG_LENGTH, TagKey};
+use super::key::{Cipher, RailKey, RailKeys, TAG_LENGTH, TagKey};
 use super::keyring::{Demands, Policy};
+use super::path::PathAuth;
 
 pub const HANDSHAKE_LENGTH: usize = 36;
 
@@ -27,7 +30,7 @@ type Nonce = [u8; 16];
 
 /// One end's part of it.
 pub struct Handshake {
-    key: RailKey,
+    path: Arc<PathAuth>,
     policy: Policy,
     own: IpAddr,
     peer: IpAddr,
@@ -36,15 +39,22 @@ pub struct Handshake {
 
 /// One direction of a stream.
 pub struct StreamAuth {
-    key: TagKey,
+    path: Arc<PathAuth>,
+    cipher: Cipher,
+    /// The sender's comes first in both.
+    addresses: [IpAddr; 2],
+    nonces: [Nonce; 2],
+    derived_from: Option<RailKeys>,
+    /// In the order of [`RailKeys::accepted`].
+    keys: Vec<TagKey>,
     counter: u64,
 }
 
 impl Handshake {
     pub const FIRST_BYTE: u8 = magic(Cipher::Aegis)[0];
 
-    pub(super) fn new(key: RailKey, policy: Policy, own: IpAddr, peer: IpAddr) -> Self {
-        Self { key, policy, own, peer, nonce: rand::random() }
+    pub(super) fn new(path: Arc<PathAuth>, peer: IpAddr) -> Self {
+        Self { policy: path.policy, own: path.own(), path, peer, nonce: rand::random() }
     }
 
     /// Whether this end must send no data apart from the stream, where no tag would cover them.
@@ -61,7 +71,8 @@ impl Handshake {
 
     /// What this end sends.
     pub fn message(&self) -> Vec<u8> {
-        let key = TagKey::new(self.policy.cipher, self.key.derive(self.own, self.peer, &[b"open", &self.nonce]));
+        let secret = self.path.keys().signing.derive(self.own, self.peer, &[b"open", &self.nonce]);
+        let key = TagKey::new(self.policy.cipher, secret);
         [&magic(self.policy.cipher)[..], &self.nonce, &key.tag(0, &[])].concat()
     }
 
@@ -69,26 +80,46 @@ impl Handshake {
     pub fn finish(&self, message: &[u8; HANDSHAKE_LENGTH]) -> Option<(StreamAuth, StreamAuth)> {
         let cipher = self.policy.cipher;
         let (nonce, tag) = message.strip_prefix(magic(cipher))?.split_first_chunk::<16>()?;
-        let key = TagKey::new(cipher, self.key.derive(self.peer, self.own, &[b"open", nonce]));
-        let auth = |from, to, first: &Nonce, second: &Nonce| StreamAuth {
-            key: TagKey::new(cipher, self.key.derive(from, to, &[b"stream", first, second])),
+        let tag = tag.try_into().ok()?;
+        let verifies = |key: RailKey| {
+            TagKey::new(cipher, key.derive(self.peer, self.own, &[b"open", nonce])).verifies(0, &[], tag)
+        };
+        let auth = |addresses, nonces| StreamAuth {
+            path: Arc::clone(&self.path),
+            cipher,
+            addresses,
+            nonces,
+            derived_from: None,
+            keys: Vec::new(),
             counter: 0,
         };
-        let is_right = key.verifies(0, &[], tag.try_into().ok()?);
-        is_right.then(|| (auth(self.own, self.peer, &self.nonce, nonce), auth(self.peer, self.own, nonce, &self.nonce)))
+        let is_right = self.path.keys().accepted().any(verifies);
+        is_right.then(|| {
+            (auth([self.own, self.peer], [self.nonce, *nonce]), auth([self.peer, self.own], [*nonce, self.nonce]))
+        })
     }
 }
 
 impl StreamAuth {
     /// The tag of the next message.
     pub fn sign(&mut self, head: &[u8], data: &[u8]) -> [u8; TAG_LENGTH] {
-        self.counter += 1;
-        self.key.tag(self.counter, &[head, data])
+        self.advance();
+        self.keys[0].tag(self.counter, &[head, data])
     }
 
     /// Whether this is the next message.
     pub fn verifies(&mut self, head: &[u8], data: &[u8], tag: &[u8; TAG_LENGTH]) -> bool {
+        self.advance();
+        self.keys.iter().any(|key| key.verifies(self.counter, &[head, data], tag))
+    }
+
+    fn advance(&mut self) {
         self.counter += 1;
-        self.key.verifies(self.counter, &[head, data], tag)
+        let keys = self.path.keys();
+        if self.derived_from.replace(keys) != Some(keys) {
+            let [from, to] = self.addresses;
+            let secret = |key: RailKey| key.derive(from, to, &[b"stream", &self.nonces[0], &self.nonces[1]]);
+            self.keys = keys.accepted().map(|key| TagKey::new(self.cipher, secret(key))).collect();
+        }
     }
 }

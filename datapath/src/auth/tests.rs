@@ -122,7 +122,7 @@ fn a_message_is_not_taken_back_by_its_sender_nor_from_another_key() {
     server.meet(&director);
     assert_eq!(server.take(director.address, &server.hello(&director), true), Err(Cause::Forged));
     assert_eq!(Machine::start(11, Demands::Control, &[(1, 2)]).greet(&director), Err(Cause::Forged));
-    director.keyring.set(rails(1), []);
+    director.keyring.set::<RailKey>(rails(1), []);
     assert_eq!(server.greet(&director), Err(Cause::Unauthenticated));
     assert!(director.keyring.sign_greeting(server.address, Head::EMPTY).is_none(), "it says nothing to a stranger");
 }
@@ -202,4 +202,49 @@ fn frames_of_a_delayed_class_are_accepted_once_but_a_delayed_hello_is_not() {
     assert_eq!(director.take(server.address, &delayed, false), Ok(Proof::FramesOnly));
     assert_eq!(director.take(server.address, &delayed, false), Err(Cause::Replayed));
     assert_eq!(director.take(server.address, &hello, true), Err(Cause::Replayed));
+}
+
+#[test]
+fn a_change_of_the_key_loses_no_message_and_then_excludes_the_old_key() {
+    let [old, new] = [7, 8].map(|byte| RailKey([byte; 32]));
+    let server = Machine::start(1, Demands::Frames, &[(2, 7)]);
+    let director = Machine::start(2, Demands::Frames, &[(1, 7)]);
+    server.meet(&director);
+    let first = server.keyring.handshake(director.address).unwrap();
+    let answer = director.keyring.handshake(server.address).unwrap();
+    let (mut sending, _) = first.finish(&answer.message().try_into().unwrap()).unwrap();
+    let (_, mut receiving) = answer.finish(&first.message().try_into().unwrap()).unwrap();
+
+    for keys in [RailKeys { signing: old, other: Some(new) }, RailKeys { signing: new, other: Some(old) }, new.into()] {
+        for (machine, own, peer) in [(&director, 2, 1), (&server, 1, 2)] {
+            machine.keyring.set(rails(own), [(rails(peer), keys)]);
+            for (from, to) in [(&server, &director), (&director, &server)] {
+                assert_eq!(to.take(from.address, &from.records(to, false).unwrap(), false), Ok(Proof::Trusted));
+                assert_eq!(from.greet(to), Ok(Proof::Trusted));
+            }
+            assert!(receiving.verifies(b"head", b"data", &sending.sign(b"head", b"data")));
+        }
+    }
+
+    let thief = Machine::start(1, Demands::Frames, &[(2, 7)]);
+    assert_eq!(thief.greet(&director), Err(Cause::Forged));
+    let opening = thief.keyring.handshake(director.address).unwrap().message();
+    assert!(answer.finish(&opening.try_into().unwrap()).is_none());
+}
+
+#[test]
+fn a_session_that_still_uses_the_retired_key_ends() {
+    let [old, new] = [7, 8].map(|byte| RailKey([byte; 32]));
+    let thief = Machine::start(1, Demands::Frames, &[(2, 7)]);
+    let director = Machine::start(2, Demands::Frames, &[(1, 7)]);
+    thief.meet(&director);
+    let first = thief.keyring.handshake(director.address).unwrap();
+    let answer = director.keyring.handshake(thief.address).unwrap();
+    let (mut sending, _) = first.finish(&answer.message().try_into().unwrap()).unwrap();
+    let (_, mut receiving) = answer.finish(&first.message().try_into().unwrap()).unwrap();
+    for keys in [RailKeys { signing: new, other: Some(old) }, new.into()] {
+        director.keyring.set(rails(2), [(rails(1), keys)]);
+    }
+    assert!(director.take(thief.address, &thief.records(&director, false).unwrap(), false).is_err());
+    assert!(!receiving.verifies(b"head", b"data", &sending.sign(b"head", b"data")));
 }

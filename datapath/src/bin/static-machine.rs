@@ -146,7 +146,10 @@ fn obey(machine: &Machine, table: &mut Table, lease: &AtomicBool, line: &str) ->
             let (id, epoch, mac) = identity(id, epoch, mac)?;
             let (lan, vlan, server) = (Name::new(lan)?, vlan(mode)?, Name::new(server)?);
             let allowed_macs = AllowedMacs::parse(macs)?;
-            table.carried.insert(id, DirectorAdapter { id, epoch, mac, allowed_macs, lan, vlan, server, state });
+            let filter = Default::default();
+            table
+                .carried
+                .insert(id, DirectorAdapter { id, epoch, mac, allowed_macs, lan, vlan, filter, server, state });
         }
         ["adapter", id, epoch, mac, mtu, name, home, ref more @ ..] => {
             let (id, epoch, mac) = identity(id, epoch, mac)?;

@@ -1,6 +1,6 @@
 //! Delivery of a frame from a director to the adapter's server. Both threads use it.
 
-use twinrail_proto::domain::Epoch;
+use twinrail_proto::domain::{Direction, Epoch};
 use twinrail_proto::rail::{RecordHeader, is_group};
 
 use super::following::Following;
@@ -33,9 +33,17 @@ pub(super) struct Switched<'f> {
 }
 
 impl Delivery<'_> {
-    /// Sends the frame to the adapter's server, or lets it wait for it. Counts it either way.
+    /// Sends the frame to the adapter's server, or lets it wait for it, unless the adapter's filter drops it. Counts it in
+    /// each case.
     pub fn deliver(&mut self, index: u32, frame: Switched<'_>) {
         let adapter = self.table.adapter(index);
+        match adapter.filter.as_ref().map(|filter| filter.check(Direction::In, frame.view.for_filter(self.arena))) {
+            Some(Err(cause)) => self.tally.dropped(Some(&adapter.tally), cause),
+            Some(Ok(())) | None => self.deliver_unfiltered(adapter, frame),
+        }
+    }
+
+    fn deliver_unfiltered(&mut self, adapter: &Adapter, frame: Switched<'_>) {
         if !self.table.has_lease(adapter, self.now) {
             return self.tally.dropped(Some(&adapter.tally), Cause::LeaseExpired);
         }
@@ -63,7 +71,7 @@ impl Delivery<'_> {
             for query in general_queries(self.table.port(port).members(vlan).len()) {
                 let Some(body) = self.arena.store(query.bytes()) else { return };
                 let view = FrameView::parse(self.arena, body).expect("a query is a valid frame");
-                self.deliver(index, Switched { view: &view, vlan, flow: index });
+                self.deliver_unfiltered(self.table.adapter(index), Switched { view: &view, vlan, flow: index });
                 self.arena.release(body.slot);
             }
         }

@@ -13,6 +13,7 @@ use crate::counters::AdapterTally;
 use crate::edge::Uplink;
 use crate::edge::monitor::PortMonitor;
 use crate::fast_map::FastMap;
+use crate::filter::ActiveFilter;
 use crate::frame::FrameView;
 use crate::kernel::Cell;
 use crate::learned::Learned;
@@ -42,6 +43,7 @@ pub(crate) struct Adapter {
     /// None: its LAN is not in the table.
     pub port: Option<u32>,
     pub membership: Membership,
+    pub filter: Option<Arc<ActiveFilter>>,
     /// The server that it is bound to; None: it is not in the table.
     pub peer: Option<u32>,
     /// False: frames towards it wait, frames from it are dropped.

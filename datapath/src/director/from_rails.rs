@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
 use twinrail_datapath_sys::Readiness;
-use twinrail_proto::domain::Epoch;
+use twinrail_proto::domain::{Direction, Epoch};
 use twinrail_proto::rail::RecordHeader;
 
 use super::announce::{Arrivals, announcements};
@@ -211,6 +211,9 @@ impl FromRails {
         let view = FrameView::parse(&self.side.arena, body)?;
         let vlan = switch::ingress(adapter, &view)?;
         let port = adapter.port.ok_or(Cause::NoUplink)?;
+        if let Some(filter) = &adapter.filter {
+            filter.check(Direction::Out, view.for_filter(&self.side.arena))?;
+        }
         adapter.tally.from_server.add(view.frame_length(view.ethernet.tag.is_some()));
         table.learn(table.port(port), vlan, view.ethernet.source, adapter);
         let class = table.classes.of_adapter(adapter.id);

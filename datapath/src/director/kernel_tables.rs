@@ -8,7 +8,8 @@ use twinrail_proto::domain::MacAddress;
 use super::beacons::Peers;
 use super::forwarding::{Adapter, Forwarding, Membership};
 use crate::error::KernelError;
-use crate::kernel::{Cell, KernelDatapath, Table, label};
+use crate::filter::ActiveFilter;
+use crate::kernel::{Cell, KernelDatapath, KernelFilters, Table, label};
 use crate::learned::Station;
 
 /// The flags of `struct vnic`.
@@ -21,6 +22,7 @@ const ANY_MAC: u32 = 16;
 pub(super) struct KernelTables {
     pub datapath: Arc<KernelDatapath>,
     pub peers: Peers,
+    pub filters: KernelFilters,
     vnics: Table<1, 10>,
     labels: Table<2, 1>,
     stations: Table<3, 1>,
@@ -39,6 +41,7 @@ impl KernelTables {
             stations: datapath.table("stations")?,
             members: datapath.table("members")?,
             permits: datapath.table("permits")?,
+            filters: datapath.filters()?,
             datapath,
             peers: Peers::default(),
             ports: BTreeSet::new(),
@@ -52,7 +55,10 @@ impl KernelTables {
         self.ports.difference(&ports).for_each(|&port| self.datapath.detach_from_edge(port as i32));
         self.ports = ports;
         self.peers.store(Arc::new(table.peers.entries().to_vec()));
-        let written = self.write_adapters(table).and(self.datapath.write_peers(table.peers.cells()));
+        let filters: Vec<&ActiveFilter> = table.adapters().iter().filter_map(|it| it.filter.as_deref()).collect();
+        let added = filters.iter().try_for_each(|active| self.filters.add(active.number, &active.filter));
+        let written = added.and(self.write_adapters(table)).and(self.datapath.write_peers(table.peers.cells()));
+        self.filters.retain(&filters);
         let lacks_a_cell = table.adapters().iter().any(|it| it.cell.is_none()) || !table.peers.have_cells();
         self.datapath.note_written(if lacks_a_cell { Err(KernelError::Full("cells")) } else { written });
     }
@@ -100,7 +106,8 @@ fn vnic(adapter: &Adapter, server: u32, port: u32) -> [u32; 10] {
     let flags = flags.into_iter().filter(|it| it.1).fold(trunk, |all, it| all | it.0);
     let [a, b, c, d, e, f] = adapter.mac.octets();
     let (epoch, mac) = (adapter.epoch.0, [[a, b, c, d], [e, f, 0, 0]].map(u32::from_ne_bytes));
-    [epoch as u32, (epoch >> 32) as u32, adapter.id.0, server, port, flags, vlan, mac[0], mac[1], 0]
+    let filter = adapter.filter.as_ref().map_or(0, |filter| filter.number);
+    [epoch as u32, (epoch >> 32) as u32, adapter.id.0, server, port, flags, vlan, mac[0], mac[1], filter]
 }
 
 fn station(place: u32, vlan: u16, mac: MacAddress) -> [u32; 3] {

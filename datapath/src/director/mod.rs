@@ -10,7 +10,7 @@
 //!
 //! Guarantees:
 //! * A frame goes out only if its adapter is in the table, its sender is the bound server, and it has the adapter's
-//!   epoch, a MAC that it may use, and one of its VLANs.
+//!   epoch, a MAC that it may use, and one of its VLANs. In both directions, it must pass the adapter's [`Filter`].
 //!   Other frames are dropped and counted by cause.
 //! * A successor forwards for a server that has chosen it, and epochs change as `following` describes.
 //! * Nothing is carried without a live lease. A process that was stopped must request a new lease before it carries
@@ -64,6 +64,7 @@ use crate::edge::kernel::KernelPorts;
 use crate::error::{EdgeError, Problem, PublishReport, StartError};
 use crate::event::Events;
 use crate::exchange::{Adopted, Exchange};
+use crate::filter::{Filter, RuleMatches};
 use crate::kernel::{BeaconSockets, Cell, DatapathKind};
 use crate::lease::{Grant, Lease};
 use crate::parts::Parts;
@@ -215,6 +216,11 @@ impl DirectorDatapath {
 
     pub fn counters(&self) -> Counters {
         self.publisher.counters()
+    }
+
+    /// The vNIC's filter, if it has one, and what its rules have matched.
+    pub fn rule_matches(&self, adapter: AdapterId) -> Option<(Filter, RuleMatches)> {
+        self.publisher.rule_matches(adapter)
     }
 
     /// Whether it can stand by for the adapters of other homes.

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, PoisonError};
 
-use twinrail_proto::domain::{Epoch, Name};
+use twinrail_proto::domain::{AdapterId, Epoch, Name};
 
 use super::following::Following;
 use super::forwarding::{Adapter, Forwarding, Membership, Port};
@@ -15,6 +15,7 @@ use crate::driver::FIRST_EDGE;
 use crate::edge::{Ports, Uplink};
 use crate::error::Problem;
 use crate::exchange::Exchange;
+use crate::filter::{ActiveFilter, Filter, RuleMatches};
 use crate::kernel::{Cell, Cells};
 use crate::parts::Shared;
 use crate::peer::{Machine, PeerTable};
@@ -90,6 +91,17 @@ impl Publisher {
             kernel.count(&mut counters, carried().map(|it| (it.id, &it.cell)));
         }
         counters
+    }
+
+    pub fn rule_matches(&self, adapter: AdapterId) -> Option<(Filter, RuleMatches)> {
+        let builder = self.builder.lock().unwrap_or_else(PoisonError::into_inner);
+        let table = self.exchange.current();
+        let active = table.adapter(table.index_of(adapter)?).filter.as_ref()?;
+        let matches = match &builder.kernel {
+            Some(kernel) => kernel.filters.rule_matches(active),
+            None => active.rule_matches(|_, _| 0),
+        };
+        Some((active.filter.clone(), matches))
     }
 
     /// Puts the table in force and returns the ports that were opened for it.
@@ -188,7 +200,7 @@ impl Builder {
         adapter: DirectorAdapter,
         problems: &mut Vec<Problem>,
     ) -> Adapter {
-        let DirectorAdapter { id, epoch, mac, allowed_macs, lan, vlan, server, state } = adapter;
+        let DirectorAdapter { id, epoch, mac, allowed_macs, lan, vlan, filter, server, state } = adapter;
         let port = forwarding.port_of_lan(&lan);
         if port.is_none() {
             problems.push(Problem::UnknownLan { adapter: id, lan });
@@ -218,6 +230,7 @@ impl Builder {
             allowed_macs,
             port,
             membership: Membership::new(&vlan),
+            filter: ActiveFilter::replace(known.and_then(|it| it.filter.as_ref()), filter),
             peer,
             carry,
             standby: state == Carry::Standby,

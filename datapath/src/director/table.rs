@@ -1,5 +1,6 @@
 use twinrail_proto::domain::{AdapterId, AllowedMacs, Epoch, MacAddress, Name, VlanMode};
 
+use crate::filter::Filter;
 use crate::peer::Peer;
 use crate::qos::QosTable;
 
@@ -41,6 +42,7 @@ pub struct DirectorAdapter {
     pub allowed_macs: AllowedMacs,
     pub lan: Name,
     pub vlan: VlanMode,
+    pub filter: Filter,
     pub server: Name,
     pub state: Carry,
 }

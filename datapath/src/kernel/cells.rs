@@ -20,7 +20,7 @@ use crate::rail::Nanos;
 
 /// As `CELLS` in `bpf/director.c`. Further vNICs wait for the commit.
 const PRIVATE_CELLS: u32 = 32_768;
-const WORDS: usize = 32;
+const WORDS: usize = 40;
 const FRAMES: usize = 8;
 const BYTES: usize = 10;
 const FRAGMENTED: usize = 12;
@@ -38,7 +38,7 @@ const ROOM: usize = 4;
 const QOS: usize = 5;
 
 /// In the order of `enum cause`.
-const CAUSES: [Cause; WORDS - DROPS] = [
+pub(crate) const CAUSES: [Cause; 21] = [
     Cause::UplinkRefused,
     Cause::UnknownPeer,
     Cause::UnknownAdapter,
@@ -55,6 +55,11 @@ const CAUSES: [Cause; WORDS - DROPS] = [
     Cause::Looped,
     Cause::NoUplink,
     Cause::RailRefused,
+    Cause::WrongAddress,
+    Cause::RouterMessage,
+    Cause::NotAPeer,
+    Cause::AccessList,
+    Cause::Unparsable,
 ];
 
 #[derive(Debug)]

@@ -17,6 +17,7 @@ mod beacon;
 mod bypass;
 mod cells;
 mod esp;
+mod filters;
 mod flights;
 mod remnants;
 mod table;
@@ -35,7 +36,10 @@ use twinrail_proto::domain::{AdapterId, Rail, RailAddresses};
 use twinrail_proto::rail::TUNNEL_PORT;
 
 pub(crate) use beacon::{BEACON_EVERY, Beacon, BeaconSockets, FIRST_BEACON, LATELY};
+#[cfg(test)]
+pub(crate) use cells::CAUSES;
 pub(crate) use cells::{Cell, Cells};
+pub(crate) use filters::KernelFilters;
 pub(crate) use flights::{KernelFlight, kernel_flights};
 pub use remnants::remove_remnants;
 pub(crate) use remnants::{AGENT_END, PRIORITY, agent_ends, silence};
@@ -148,6 +152,11 @@ impl KernelDatapath {
     /// A map of this role's programs.
     pub fn table<const K: usize, const V: usize>(&self, name: &'static str) -> Result<Table<K, V>, KernelError> {
         Table::take(&mut lock(&self.attached).loaded, name)
+    }
+
+    /// The director's maps of filters.
+    pub fn filters(&self) -> Result<KernelFilters, KernelError> {
+        KernelFilters::take(&mut lock(&self.attached).loaded)
     }
 
     /// Puts the program for this role's edges on a LAN port, or on the agent's end of a veth pair.

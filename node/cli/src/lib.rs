@@ -77,6 +77,9 @@ pub enum Client {
     /// on a rail or a LAN port may add up to 80 % of its speed.
     #[command(subcommand)]
     Qos(QosCommand),
+    /// Manage access lists, which filter the packets of vNICs.
+    #[command(subcommand)]
+    AccessList(Verb<v1::AccessList>),
     /// Manage templates for creating profiles.
     #[command(subcommand)]
     Template(Verb<v1::Template>),
@@ -142,6 +145,7 @@ pub enum Client {
 
 /// One client command.
 #[derive(Debug)]
+#[expect(clippy::large_enum_variant, reason = "a process has one")]
 pub enum Request {
     Client(Client),
     Director(DirectorCommand),
@@ -159,7 +163,11 @@ async fn answer(options: Options, request: Request, program: clap::Command) -> E
     }
     let session = Session::new(options);
     commands::renew_if_due(&session).await;
-    match dispatch(&session, request).await {
+    let result = dispatch(&session, request).await;
+    if session.credentials_in_use().is_some_and(|credentials| credentials.has_met_other_authorities()) {
+        commands::follow_ca_rotation(&session).await;
+    }
+    match result {
         Ok(()) => ExitCode::SUCCESS,
         Err(failure) => {
             eprintln!("{}", failure.explain(&session).await);
@@ -176,6 +184,7 @@ async fn dispatch(session: &Session, request: Request) -> Result<(), Failure> {
         Request::Client(Client::San(command)) => command.run(session).await,
         Request::Client(Client::Pool(command)) => command.run(session).await,
         Request::Client(Client::Qos(command)) => command.run(session).await,
+        Request::Client(Client::AccessList(command)) => command.run(session).await,
         Request::Client(Client::Template(command)) => command.run(session).await,
         Request::Client(Client::Profile(command)) => command.run(session).await,
         Request::Client(Client::Vnic(command)) => commands::run_vnic(command, session).await,

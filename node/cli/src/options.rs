@@ -41,8 +41,8 @@ pub struct Options {
     /// Skip the confirmation prompt for changes that disrupt running servers.
     #[arg(long, global = true, hide_short_help = true)]
     pub(crate) yes: bool,
-    /// Proceed even if a disk is in use, the target server cannot run the profile, or a drain suspends bandwidth
-    /// guarantees. File systems are flushed first.
+    /// Proceed even if a disk is in use, the target server cannot run the profile, a drain suspends bandwidth
+    /// guarantees, or a rotation of the CA locks someone out. File systems are flushed first.
     #[arg(long, global = true, hide_short_help = true)]
     pub(crate) force: bool,
     /// Read the director's local state, which may be out of date. This works without a quorum.

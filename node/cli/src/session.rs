@@ -47,6 +47,7 @@ clients! {
     sans: san_service_client::SanServiceClient;
     pools: pool_service_client::PoolServiceClient;
     qos_policies: qos_policy_service_client::QosPolicyServiceClient;
+    access_lists: access_list_service_client::AccessListServiceClient;
     templates: template_service_client::TemplateServiceClient;
     profiles: profile_service_client::ProfileServiceClient;
     vnics: vnic_service_client::VnicServiceClient;

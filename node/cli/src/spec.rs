@@ -97,6 +97,16 @@ pub fn range(text: &str) -> Result<(String, String), String> {
     Ok((first.to_owned(), last.to_owned()))
 }
 
+/// The value `none` clears a setting.
+pub fn unless_none(text: &str) -> &str {
+    if text.eq_ignore_ascii_case("none") { "" } else { text }
+}
+
+/// Splits `A+B`, or `none`.
+pub fn items(text: &str) -> Vec<String> {
+    if unless_none(text).is_empty() { Vec::new() } else { text.split('+').map(str::to_owned).collect() }
+}
+
 impl Words {
     /// Parses an adapter specification.
     pub fn parse(text: &str, keys: &[&str]) -> Result<Self, String> {

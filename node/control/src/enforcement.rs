@@ -137,7 +137,7 @@ impl Enforcement {
             (ResourceKind::QosPolicy, _) if state.is_qos_active() => self.republish(),
             // Another machine may have claimed the server, so its agent's session must be checked.
             (ResourceKind::Server, _) => self.touch([key.name.clone()]),
-            (ResourceKind::Lan | ResourceKind::San, _) => self.touch([]),
+            (ResourceKind::Lan | ResourceKind::San | ResourceKind::AccessList, _) => self.touch([]),
             (ResourceKind::Profile, Some(Resource::Profile(profile))) => {
                 self.rebind(&key.name, servers_of(profile));
             }

@@ -89,7 +89,13 @@ impl Bench {
         let uplinks = ["d1", "d2", "d3"].map(|it| (name(it), "lan0".to_owned())).into();
         apply(
             &mut state,
-            Operation::CreateLan(Lan { name: name("prod"), uplinks, port_mbps: None, description: Default::default() }),
+            Operation::CreateLan(Lan {
+                name: name("prod"),
+                uplinks,
+                port_mbps: None,
+                limits: Default::default(),
+                description: Default::default(),
+            }),
         );
         let (machine_id, rails, forgotten_machines) =
             (Some("machine".to_owned()), Some(rails(101)), Default::default());

@@ -1,23 +1,26 @@
 //! The cluster's CA. Every director has its key, and all other secrets of the cluster are derived from that key.
 
+use std::fmt;
 use std::net::IpAddr;
 use std::path::Path;
 use std::time::Duration;
 
 use rcgen::{
     BasicConstraints, CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyIdMethod,
-    KeyPair, KeyUsagePurpose, SanType, SerialNumber, SigningKey,
+    KeyPair, KeyUsagePurpose, PublicKeyData, SanType, SerialNumber, SigningKey,
 };
 use ring::digest::{SHA256, digest};
 use ring::hmac;
 use ring::rand::SystemRandom;
+use ring::signature::{ECDSA_P256_SHA256_ASN1, UnparsedPublicKey};
 use rustls::pki_types::CertificateDer;
 use time::OffsetDateTime;
+use twinrail_proto::domain::KeyId;
 use x509_parser::certificate::X509Certificate;
 use x509_parser::extensions::ParsedExtension;
 
 use crate::certificate::{BACKDATED, all_certificates, first_certificate, pem};
-use crate::{Certificate, Kind, Principal, PrivateKey, PublicKey, Seconds, SecurityError, files, passphrase};
+use crate::{Certificate, Kind, Principal, PrivateKey, PublicKey, Seconds, SecurityError, files};
 
 /// Of certificates, unless a director's configuration says otherwise.
 pub const LIFETIME: Duration = Duration::from_secs(30 * 24 * 3_600);
@@ -45,6 +48,12 @@ impl Fingerprint {
     pub fn conflicts_with(self, folder: &Path) -> bool {
         let present = files::read(folder, files::CA_CERTIFICATE, |text| Ok(all_certificates(text))).unwrap_or_default();
         !present.is_empty() && present.iter().all(|it| Self::of(it) != self)
+    }
+}
+
+impl fmt::Display for Fingerprint {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.0.iter().try_for_each(|byte| write!(f, "{byte:02x}"))
     }
 }
 
@@ -154,15 +163,6 @@ impl Authority {
         Self::in_chain(text, PrivateKey::from_pem(text)?)
     }
 
-    /// For a backup.
-    pub fn encrypt(&self, passphrase: &str) -> Vec<u8> {
-        passphrase::encrypt(self.secret_pem().into_bytes(), passphrase)
-    }
-
-    pub fn decrypt(file: &[u8], passphrase: &str) -> Result<Self, SecurityError> {
-        Self::from_secret_pem(&String::from_utf8_lossy(&passphrase::decrypt(file, passphrase)?))
-    }
-
     /// Whether Twinrail created this CA, as opposed to the operator's organisation.
     pub fn is_generated(&self) -> bool {
         has_own_name(&self.subject)
@@ -170,6 +170,17 @@ impl Authority {
 
     pub fn fingerprint(&self) -> Fingerprint {
         Fingerprint::of(&self.certificate)
+    }
+
+    pub(crate) fn key_id(&self) -> KeyId {
+        PublicKey::from_der(&self.issuer.key().subject_public_key_info()).expect("it is a P-256 key").id()
+    }
+
+    /// Checks only the signature.
+    pub fn has_issued(&self, certificate: &Certificate) -> bool {
+        let key = UnparsedPublicKey::new(&ECDSA_P256_SHA256_ASN1, self.issuer.key().public_key_raw());
+        parse(&certificate.der)
+            .is_ok_and(|it| key.verify(it.tbs_certificate.as_ref(), &it.signature_value.data).is_ok())
     }
 
     /// `hosts`: the names and addresses by which standard clients call a director.

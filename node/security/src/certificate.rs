@@ -20,6 +20,9 @@ pub type Seconds = u64;
 /// How far certificates are backdated, for machines whose clocks are behind.
 pub(crate) const BACKDATED: Seconds = 3_600;
 
+/// In `ca.crt`, this line separates two CAs, each with its issuers. Other programs ignore it.
+pub(crate) const ALSO_TRUSTED: &str = "# Also trusted:\n";
+
 pub fn now() -> Seconds {
     SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_secs()
 }
@@ -159,6 +162,11 @@ impl Certificate {
 
 pub(crate) fn first_certificate(text: &str) -> Result<CertificateDer<'static>, SecurityError> {
     CertificateDer::from_pem_slice(text.as_bytes()).map_err(|_| SecurityError::NoCertificate)
+}
+
+/// The CAs in the text of a `ca.crt`, without their issuers.
+pub(crate) fn trusted_certificates(text: &str) -> Result<Vec<CertificateDer<'static>>, SecurityError> {
+    text.split(ALSO_TRUSTED.trim_end()).map(first_certificate).collect()
 }
 
 pub(crate) fn all_certificates(text: &str) -> Vec<CertificateDer<'static>> {

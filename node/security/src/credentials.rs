@@ -2,6 +2,7 @@
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use parking_lot::Mutex;
 use rcgen::{KeyPair, PKCS_ECDSA_P256_SHA256, PublicKeyData};
@@ -9,7 +10,7 @@ use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, PrivatePkcs8KeyDer};
 use rustls::sign::CertifiedKey;
 
-use crate::certificate::{all_certificates, first_certificate, pem};
+use crate::certificate::trusted_certificates;
 use crate::{Certificate, PublicKey, SecurityError, files};
 
 /// A P-256 key. It is made where it is used.
@@ -39,7 +40,9 @@ impl PrivateKey {
 /// A renewed certificate is presented from the next connection on.
 pub struct Credentials {
     folder: PathBuf,
-    pub(crate) authority: CertificateDer<'static>,
+    /// The text of `ca.crt`, and the CAs in it.
+    authorities: Mutex<(String, Vec<CertificateDer<'static>>)>,
+    has_met_other_authorities: AtomicBool,
     key: PrivateKey,
     pub(crate) present: Mutex<(Certificate, Arc<CertifiedKey>)>,
     /// Keeps writers of the certificate in order.
@@ -53,15 +56,13 @@ impl Credentials {
 
     pub fn read(folder: &Path) -> Result<Self, SecurityError> {
         let key = files::read(folder, files::KEY, PrivateKey::from_pem)?;
-        let authority = files::read(folder, files::CA_CERTIFICATE, first_certificate)?;
+        let authority = files::read(folder, files::CA_CERTIFICATE, read_authorities)?;
         files::read(folder, files::CERTIFICATE, |certificate| Self::new(folder, authority, key, certificate))
     }
 
     /// Writes all three files. The certificates are in PEM. `authority` is the CA, followed by its issuers.
     pub fn create(folder: &Path, authority: &str, key: PrivateKey, certificate: &str) -> Result<Self, SecurityError> {
-        let created = Self::new(folder, first_certificate(authority)?, key, certificate)?;
-        let chain: String = all_certificates(authority).iter().map(|it| pem(it)).collect();
-        files::write(folder, files::CA_CERTIFICATE, chain.as_bytes())?;
+        let created = Self::new(folder, read_authorities(authority)?, key, certificate)?;
         created.save()?;
         files::write(folder, files::KEY, created.key.0.serialize_pem().as_bytes())?;
         Ok(created)
@@ -69,12 +70,19 @@ impl Credentials {
 
     fn new(
         folder: &Path,
-        authority: CertificateDer<'static>,
+        authorities: (String, Vec<CertificateDer<'static>>),
         key: PrivateKey,
         certificate: &str,
     ) -> Result<Self, SecurityError> {
         let present = Mutex::new(fit(&key, certificate)?);
-        Ok(Self { folder: folder.to_owned(), authority, key, present, writing: Mutex::default() })
+        Ok(Self {
+            folder: folder.to_owned(),
+            authorities: authorities.into(),
+            has_met_other_authorities: false.into(),
+            key,
+            present,
+            writing: Mutex::default(),
+        })
     }
 
     pub fn folder(&self) -> &Path {
@@ -91,10 +99,54 @@ impl Credentials {
         Ok(())
     }
 
+    /// Trusts these CAs instead, from the next connection on. Returns whether they are other ones.
+    pub fn trust(&self, pem: &str) -> Result<bool, SecurityError> {
+        let given = read_authorities(pem)?;
+        let is_new = !self.trusts_exactly(&given.1);
+        if is_new {
+            *self.authorities.lock() = given;
+        }
+        Ok(is_new)
+    }
+
+    /// Whether it trusts the CAs in this text, and no others.
+    pub fn trusts(&self, pem: &str) -> bool {
+        trusted_certificates(pem).is_ok_and(|given| self.trusts_exactly(&given))
+    }
+
+    fn trusts_exactly(&self, given: &[CertificateDer<'_>]) -> bool {
+        let own = self.authorities();
+        own.len() == given.len() && given.iter().all(|certificate| own.iter().any(|it| **it == **certificate))
+    }
+
+    pub(crate) fn authorities(&self) -> Vec<CertificateDer<'static>> {
+        self.authorities.lock().1.clone()
+    }
+
+    /// Records the CAs that a director has presented.
+    pub(crate) fn meet(&self, authorities: &[CertificateDer<'_>]) {
+        self.has_met_other_authorities.fetch_or(!self.trusts_exactly(authorities), Ordering::Relaxed);
+    }
+
+    /// Whether a director has presented other CAs than the trusted ones, as it does during and after a rotation.
+    pub fn has_met_other_authorities(&self) -> bool {
+        self.has_met_other_authorities.load(Ordering::Relaxed)
+    }
+
+    /// Writes the CAs first, because a certificate from a new CA tells the directors that this CA is trusted.
     pub fn save(&self) -> Result<(), SecurityError> {
         let _in_order = self.writing.lock();
-        files::write(&self.folder, files::CERTIFICATE, self.certificate().pem().as_bytes())
+        let certificate = self.certificate().pem();
+        let authorities = self.authorities.lock().0.clone();
+        if !files::read(&self.folder, files::CA_CERTIFICATE, |stored| Ok(stored == authorities)).unwrap_or(false) {
+            files::write(&self.folder, files::CA_CERTIFICATE, authorities.as_bytes())?;
+        }
+        files::write(&self.folder, files::CERTIFICATE, certificate.as_bytes())
     }
+}
+
+fn read_authorities(text: &str) -> Result<(String, Vec<CertificateDer<'static>>), SecurityError> {
+    Ok((text.to_owned(), trusted_certificates(text)?))
 }
 
 fn fit(key: &PrivateKey, certificate: &str) -> Result<(Certificate, Arc<CertifiedKey>), SecurityError> {

@@ -23,6 +23,8 @@ pub enum SecurityError {
     NoTlsKey,
     #[error("not a CA certificate")]
     NoAuthority,
+    #[error("the first line does not name a step of a CA rotation")]
+    NoStep,
     #[error("ca.key is missing from the same directory; add it, or remove the certificate to let Twinrail create a CA")]
     KeyMissing,
     #[error("the CA's constraints do not allow certificates for twinrail:// names: {0}")]

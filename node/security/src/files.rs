@@ -13,6 +13,12 @@ pub const CERTIFICATE: &str = "client.crt";
 pub const KEY: &str = "client.key";
 /// A server's key for the rails.
 pub const RAIL_KEY: &str = "rail.key";
+/// The second one, while the CA is replaced.
+pub const OTHER_RAIL_KEY: &str = "other-rail.key";
+/// The new CA with its key, while the CA is replaced.
+pub(crate) const NEXT_CA: &str = "next-ca.pem";
+/// The IDs of the keys of retired CAs.
+pub(crate) const RETIRED_CAS: &str = "retired-cas";
 
 fn cannot(operation: &'static str, path: &Path) -> impl FnOnce(io::Error) -> SecurityError {
     move |source| SecurityError::File { operation, path: path.to_owned(), source }
@@ -46,6 +52,15 @@ pub fn write(folder: &Path, name: &str, contents: &[u8]) -> Result<(), SecurityE
         File::open(folder)?.sync_all()
     });
     written.inspect_err(|_| _ = fs::remove_file(&unfinished)).map_err(cannot("write", &path))
+}
+
+/// Succeeds if there is no such file.
+pub fn remove(folder: &Path, name: &str) -> Result<(), SecurityError> {
+    let path = folder.join(name);
+    match fs::remove_file(&path) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+        removed => removed.and_then(|()| File::open(folder)?.sync_all()).map_err(cannot("remove", &path)),
+    }
 }
 
 fn keep_owner(new: &File, folder: &Path, replaced: &Path) -> io::Result<()> {

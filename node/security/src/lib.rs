@@ -8,6 +8,7 @@
 //! A certificate proves identity only. Permissions are in the replicated state. See
 //! `docs/how-to/security.md`.
 
+mod authorities;
 mod authority;
 mod browser;
 mod certificate;
@@ -22,6 +23,7 @@ mod tests;
 mod tls;
 mod token;
 
+pub use authorities::Authorities;
 pub use authority::{Authority, Fingerprint, LIFETIME};
 pub use browser::BrowserTls;
 pub use certificate::{Certificate, DateError, Kind, Principal, PublicKey, Seconds, now};

@@ -28,7 +28,7 @@ fn credentials(folder: &Path, trusted: &Authority, issuer: &Authority, issued: S
 
 /// What the client and the listener make of each other.
 async fn meet(trust: Trust, listener: &Arc<Authority>, kind: Kind) -> (Result<(), String>, Option<Option<Principal>>) {
-    let own = DirectorCertificate::new(listener.clone(), principal(kind), Vec::new(), LIFETIME).unwrap();
+    let own = DirectorCertificate::new(listener.clone().into(), principal(kind), Vec::new(), LIFETIME).unwrap();
     let socket = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let uri = format!("http://{}", socket.local_addr().unwrap()).parse().unwrap();
     let accept = async { acceptor(own.into()).unwrap().accept(socket.accept().await.unwrap().0).await };
@@ -97,11 +97,14 @@ fn a_ca_is_private_and_comes_back_from_its_files_and_from_a_backup() {
     ours.write(folder.path()).unwrap();
     assert_eq!(folder.path().read_dir().unwrap().count(), 3, "the former one is kept");
     assert_eq!(folder.path().join(files::CA_KEY).metadata().unwrap().permissions().mode() & 0o777, 0o600);
-    let file = ours.encrypt("open sesame");
-    for back in [Authority::read(folder.path()).unwrap().unwrap(), Authority::decrypt(&file, "open sesame").unwrap()] {
+    let file = Authorities::from(ours.clone()).encrypt("open sesame");
+    for back in
+        [Authorities::read(folder.path()).unwrap().unwrap(), Authorities::decrypt(&file, "open sesame").unwrap()]
+    {
+        let back = back.newest();
         assert_eq!((back.fingerprint(), back.derive(&[b"x"])), (ours.fingerprint(), ours.derive(&[b"x"])));
     }
-    assert!(matches!(Authority::decrypt(&file, "open barley"), Err(SecurityError::Passphrase)));
+    assert!(matches!(Authorities::decrypt(&file, "open barley"), Err(SecurityError::Passphrase)));
     assert_ne!(ours.derive(&[b"ab", b"c"]), ours.derive(&[b"a", b"bc"]));
     files::write(folder.path(), files::CA_CERTIFICATE, authority().certificate_pem().as_bytes()).unwrap();
     assert!(Authority::read(folder.path()).err().unwrap().to_string().contains("does not match the private key"));

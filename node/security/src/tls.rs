@@ -23,40 +23,85 @@ use rustls::{
 };
 use tokio_rustls::TlsAcceptor;
 
-use crate::{Authority, Certificate, Credentials, Fingerprint, Kind, Principal, PrivateKey, SecurityError, now};
+use crate::{
+    Authorities, Authority, Certificate, Credentials, Fingerprint, Kind, LIFETIME, Principal, PrivateKey,
+    SecurityError, now,
+};
 
 const HTTP2: &[u8] = b"h2";
 
-/// A director's own certificate. The director makes it at its start, and again when it is due; no file has it.
+/// A director's own certificate, and its CAs. The director makes the certificate at its start, and again when it is due;
+/// no file has it.
 pub struct DirectorCertificate {
-    authority: Arc<Authority>,
     principal: Principal,
     hosts: Vec<String>,
     lifetime: Duration,
     key: PrivateKey,
-    present: Mutex<Option<(Certificate, Arc<CertifiedKey>)>>,
+    issuer: Mutex<Issuer>,
+}
+
+/// What depends on the CAs.
+struct Issuer {
+    authorities: Arc<Authorities>,
+    /// Those that the presenting CA's constraints allow.
+    hosts: Vec<String>,
+    callers: Arc<dyn ClientCertVerifier>,
+    present: Option<(Certificate, Arc<CertifiedKey>)>,
+}
+
+impl Issuer {
+    fn new(
+        authorities: Authorities,
+        principal: &Principal,
+        key: &PrivateKey,
+        hosts: &[String],
+    ) -> Result<Self, SecurityError> {
+        let try_for = |authority: &Authority, hosts: &[String]| {
+            let certificate = authority.issue(principal, &key.public(), hosts, now(), LIFETIME)?;
+            verify(&certificate.der, &roots([&authority.certificate])?).map_err(SecurityError::Constrained)
+        };
+        let presenting = authorities.presenting();
+        let mut hosts = hosts.to_vec();
+        if principal.kind == Kind::Director {
+            authorities.trusted().try_for_each(|authority| try_for(authority, &[]).map(drop))?;
+            // One name that the CA's constraints forbid would spoil the certificate for all others.
+            if try_for(presenting, &hosts).is_err() {
+                hosts.retain(|host| try_for(presenting, std::slice::from_ref(host)).is_ok());
+            }
+        }
+        let callers = WebPkiClientVerifier::builder_with_provider(trusted_by(&authorities)?.into(), provider());
+        let callers = callers.allow_unauthenticated().build().map_err(|_| SecurityError::NoAuthority)?;
+        Ok(Self { authorities: authorities.into(), hosts, callers, present: None })
+    }
 }
 
 impl DirectorCertificate {
     pub fn new(
-        authority: Arc<Authority>,
+        authorities: Authorities,
         principal: Principal,
-        mut hosts: Vec<String>,
+        hosts: Vec<String>,
         lifetime: Duration,
     ) -> Result<Self, SecurityError> {
         let key = PrivateKey::generate()?;
-        let try_for = |hosts: &[String]| {
-            let certificate = authority.issue(&principal, &key.public(), hosts, now(), lifetime)?;
-            verify(&certificate.der, &roots(&authority.certificate)?).map_err(SecurityError::Constrained)
-        };
-        // One name that the CA's constraints forbid would spoil the certificate for all others.
-        if principal.kind == Kind::Director && try_for(&hosts).is_err() {
-            try_for(&[])?;
-            hosts.retain(|it| try_for(std::slice::from_ref(it)).is_ok());
-        }
-        let own = Self { authority, principal, hosts, lifetime, key, present: <_>::default() };
+        let issuer = Mutex::new(Issuer::new(authorities, &principal, &key, &hosts)?);
+        let own = Self { principal, hosts, lifetime, key, issuer };
         own.current()?;
         Ok(own)
+    }
+
+    pub fn authorities(&self) -> Arc<Authorities> {
+        Arc::clone(&self.issuer.lock().authorities)
+    }
+
+    /// Fails if [`Self::set_authorities`] would.
+    pub fn check_authorities(&self, authorities: &Authorities) -> Result<(), SecurityError> {
+        Issuer::new(authorities.clone(), &self.principal, &self.key, &self.hosts).map(drop)
+    }
+
+    /// They apply from the next handshake on.
+    pub fn set_authorities(&self, authorities: Authorities) -> Result<(), SecurityError> {
+        *self.issuer.lock() = Issuer::new(authorities, &self.principal, &self.key, &self.hosts)?;
+        Ok(())
     }
 
     pub fn certificate(&self) -> Option<Certificate> {
@@ -64,15 +109,26 @@ impl DirectorCertificate {
     }
 
     fn current(&self) -> Result<(Certificate, Arc<CertifiedKey>), SecurityError> {
-        let mut present = self.present.lock();
+        let Issuer { authorities, hosts, present, callers: _ } = &mut *self.issuer.lock();
         if let Some(good) = present.as_ref().filter(|it| !it.0.renew_in(now()).is_zero()) {
             return Ok(good.clone());
         }
         let certificate =
-            self.authority.issue(&self.principal, &self.key.public(), &self.hosts, now(), self.lifetime)?;
-        // A machine that joins has only the fingerprint of the CA.
-        let certified = self.key.certified(vec![certificate.der.clone(), self.authority.certificate.clone()])?;
+            authorities.presenting().issue(&self.principal, &self.key.public(), hosts, now(), self.lifetime)?;
+        // A machine that joins has only the fingerprint of the CA, and a user's client learns of a rotation this way.
+        let issuers = authorities.for_users().map(|authority| authority.certificate.clone());
+        let certified = self.key.certified(std::iter::once(certificate.der.clone()).chain(issuers).collect())?;
         Ok(present.insert((certificate, certified)).clone())
+    }
+
+    fn callers(&self) -> Arc<dyn ClientCertVerifier> {
+        Arc::clone(&self.issuer.lock().callers)
+    }
+}
+
+impl fmt::Debug for DirectorCertificate {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "DirectorCertificate({})", self.principal)
     }
 }
 
@@ -115,10 +171,8 @@ impl Trust {
 
 /// A director's end. Callers without a certificate get in, so that they can be told what they lack.
 pub fn acceptor(own: Arc<DirectorCertificate>) -> Result<TlsAcceptor, SecurityError> {
-    let callers = WebPkiClientVerifier::builder_with_provider(roots(&own.authority.certificate)?.into(), provider());
-    let callers = callers.allow_unauthenticated().build().map_err(|_| SecurityError::NoAuthority)?;
     let builder = ServerConfig::builder_with_provider(provider()).with_safe_default_protocol_versions()?;
-    let builder = builder.with_client_cert_verifier(Arc::new(Callers(callers)));
+    let builder = builder.with_client_cert_verifier(Arc::new(Callers(Arc::clone(&own))));
     let mut config = builder.with_cert_resolver(Arc::new(Trust::Director(own)));
     (config.alpn_protocols, config.send_tls13_tickets) = (vec![HTTP2.to_vec()], 0);
     Ok(Arc::new(config).into())
@@ -134,10 +188,16 @@ pub(crate) fn provider() -> Arc<CryptoProvider> {
     Arc::new(rustls::crypto::ring::default_provider())
 }
 
-fn roots(authority: &CertificateDer<'_>) -> Result<RootCertStore, Error> {
+fn roots<'a, 'der: 'a>(
+    authorities: impl IntoIterator<Item = &'a CertificateDer<'der>>,
+) -> Result<RootCertStore, Error> {
     let mut roots = RootCertStore::empty();
-    roots.add(authority.clone())?;
+    authorities.into_iter().try_for_each(|authority| roots.add(authority.clone()))?;
     Ok(roots)
+}
+
+fn trusted_by(authorities: &Authorities) -> Result<RootCertStore, Error> {
+    roots(authorities.trusted().map(|authority| &authority.certificate))
 }
 
 /// With a time at which it was valid.
@@ -181,11 +241,12 @@ impl ServerCertVerifier for Trust {
         _: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
         let roots = match self {
-            Self::Director(own) => roots(&own.authority.certificate),
-            Self::Client(credentials) => roots(&credentials.authority),
-            Self::Joining(wanted) => {
-                roots(chain.iter().find(|it| Fingerprint::of(it) == *wanted).ok_or(CertificateError::UnknownIssuer)?)
+            Self::Director(own) => trusted_by(&own.authorities()),
+            Self::Client(credentials) => {
+                credentials.meet(chain);
+                roots(&credentials.authorities())
             }
+            Self::Joining(wanted) => roots(chain.iter().find(|it| Fingerprint::of(it) == *wanted)),
         };
         match verify(presented, &roots?)?.principal.kind {
             Kind::Director => Ok(ServerCertVerified::assertion()),
@@ -218,7 +279,7 @@ impl ServerCertVerifier for Trust {
 
 /// The usual verifier, without its look at the clock.
 #[derive(Debug)]
-struct Callers(Arc<dyn ClientCertVerifier>);
+struct Callers(Arc<DirectorCertificate>);
 
 impl ClientCertVerifier for Callers {
     fn client_auth_mandatory(&self) -> bool {
@@ -236,7 +297,7 @@ impl ClientCertVerifier for Callers {
         _: &[CertificateDer<'_>],
         _: UnixTime,
     ) -> Result<ClientCertVerified, Error> {
-        self.0.verify_client_cert(presented, &[], read(presented)?.1)
+        self.0.callers().verify_client_cert(presented, &[], read(presented)?.1)
     }
 
     fn verify_tls12_signature(
@@ -245,7 +306,7 @@ impl ClientCertVerifier for Callers {
         certificate: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        self.0.verify_tls12_signature(message, certificate, signature)
+        self.0.callers().verify_tls12_signature(message, certificate, signature)
     }
 
     fn verify_tls13_signature(
@@ -254,10 +315,10 @@ impl ClientCertVerifier for Callers {
         certificate: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        self.0.verify_tls13_signature(message, certificate, signature)
+        self.0.callers().verify_tls13_signature(message, certificate, signature)
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.0.supported_verify_schemes()
+        self.0.callers().supported_verify_schemes()
     }
 }

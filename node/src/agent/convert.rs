@@ -53,6 +53,7 @@ pub fn read(message: wire::DirectorMessage, vm_user: VmUser) -> Result<Heard, Me
         founded,
         timing,
         rail_key: _,
+        authorities: _,
         certificate: _,
         clock: _,
         inspection: _,

@@ -76,9 +76,9 @@ impl Head {
         self.permit.as_ref()
     }
 
-    /// Narrows the roles that the call accepts to one.
-    pub fn requiring(self, role: Role) -> Self {
-        Self { permit: self.permit.map(|it| Permit { roles: vec![role], ..it }), ..self }
+    /// Narrows the roles that the call accepts.
+    pub fn requiring(self, roles: &[Role]) -> Self {
+        Self { permit: self.permit.map(|it| Permit { roles: roles.to_vec(), ..it }), ..self }
     }
 
     pub fn change(self, request_id: String, validate_only: bool) -> ChangeHead {
@@ -122,6 +122,11 @@ impl Api {
 impl ChangeHead {
     pub fn head(&self) -> &Head {
         &self.head
+    }
+
+    /// See [`Head::requiring`].
+    pub fn requiring(self, roles: &[Role]) -> Self {
+        Self { head: self.head.requiring(roles), ..self }
     }
 
     pub fn forced(self, force: bool) -> Self {

@@ -89,6 +89,8 @@ impl Api {
             && let Some(drops) = self.cluster.count_drops(id, &home).await
         {
             (device.wrong_mac_frames, device.wrong_vlan_frames) = (drops.wrong_mac, drops.wrong_vlan);
+            device.restricted_frames = drops.restricted;
+            device.rule_matches = drops.rule_matches;
         }
     }
 

@@ -5,8 +5,8 @@ use std::time::Duration;
 use tokio::time::Instant;
 use twinrail_proto::domain::{Resource, Revision};
 use twinrail_proto::grpc::convert::{
-    Stamp, write_director, write_failover, write_lan, write_pool, write_profile, write_qos_policy, write_san,
-    write_server, write_template, write_user,
+    Stamp, write_access_list, write_director, write_failover, write_lan, write_pool, write_profile, write_qos_policy,
+    write_san, write_server, write_template, write_user,
 };
 use twinrail_proto::grpc::v1;
 use twinrail_raft_store::state::Event;
@@ -98,6 +98,7 @@ fn write_resource(resource: &Resource, stamp: Stamp) -> v1::event::Content {
     use v1::event::Content;
     match resource {
         Resource::User(it) => Content::User(write_user(it, stamp)),
+        Resource::AccessList(it) => Content::AccessList(write_access_list(it, stamp)),
         Resource::Director(it) => Content::Director(write_director(it, stamp)),
         Resource::Server(it) => Content::Server(write_server(it, stamp)),
         Resource::Lan(it) => Content::Lan(write_lan(it, stamp)),
@@ -133,6 +134,7 @@ mod tests {
             name: Name::new(name).unwrap(),
             uplinks: Default::default(),
             port_mbps: None,
+            limits: Default::default(),
             description: Default::default(),
         };
         event(ResourceKind::Lan, name, Some(Resource::Lan(lan)))

@@ -86,7 +86,7 @@ fn method(path: &str) -> &str {
 /// A call with a session token never has more rights than the token's user, whatever its connection proves.
 async fn admit_session(cluster: &Cluster, caller: &Caller, token: &str, path: &str) -> Result<Admitted, Status> {
     let keys = cluster.keys().ok().filter(|_| !matches!(caller.proof, Proof::Nothing));
-    let token = keys.and_then(|it| SessionToken::verify(token, &it.authority, now()));
+    let token = keys.and_then(|it| it.authorities().trusted().find_map(|ca| SessionToken::verify(token, ca, now())));
     let Some(SessionToken { principal, key, .. }) = token.filter(|it| cluster.is_of_this(&it.principal)) else {
         cluster.security().count(Refusal::Unauthenticated);
         return Err(status::unauthenticated("the session token is invalid or has expired: log in again".to_owned()));
@@ -124,7 +124,10 @@ async fn admit_certified(cluster: &Cluster, caller: &Certified, need: Need, path
         }
         (Kind::User, _) => {
             match check(cluster, Permit { user: principal.name.clone(), key, roles: roles.to_vec() }).await {
-                Ok(admitted) => return Ok(admitted),
+                Ok(admitted) => {
+                    cluster.confirm_certificate(&caller.certificate).await;
+                    return Ok(admitted);
+                }
                 Err(refusal) => refusal,
             }
         }

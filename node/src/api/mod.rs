@@ -31,6 +31,7 @@
 mod adapter;
 mod audit_text;
 mod bandwidth;
+mod ca_rotation;
 mod call;
 mod device;
 mod event;
@@ -85,6 +86,7 @@ pub fn router(cluster: Cluster) -> (Routes, HealthReporter) {
         .add_service(v1::lan_service_server::LanServiceServer::new(api.clone()))
         .add_service(v1::san_service_server::SanServiceServer::new(api.clone()))
         .add_service(v1::pool_service_server::PoolServiceServer::new(api.clone()))
+        .add_service(v1::access_list_service_server::AccessListServiceServer::new(api.clone()))
         .add_service(v1::qos_policy_service_server::QosPolicyServiceServer::new(api.clone()))
         .add_service(v1::template_service_server::TemplateServiceServer::new(api.clone()))
         .add_service(v1::profile_service_server::ProfileServiceServer::new(api.clone()))

@@ -8,6 +8,7 @@ use twinrail_proto::grpc::v1;
 use twinrail_raft_store::state::{State, Vocabulary};
 
 use super::bandwidth::guarantee_problems;
+use super::ca_rotation::write_ca_rotation;
 use crate::director::{AdapterCounts, ClusterStatus, DirectorStatus, PathStatus, UplinkStatus, Vote};
 
 pub fn write_cluster(
@@ -48,6 +49,7 @@ pub fn write_cluster(
         spare_coverage: None,
         quorum_grace: Some(write_grace(state.quorum_grace())),
         grace_status: None,
+        ca_rotation: write_ca_rotation(state),
         problem_list: None,
         upgrade_unfinalized: state.cluster().is_some() && state.level() < Vocabulary::NEWEST,
         adapters_without_guarantee: state.suspended_guarantees().len() as u32,

@@ -1,6 +1,8 @@
 //! The permissions that each API method requires. A method that is not listed is denied.
 
+use twinrail_proto::domain::Name;
 use twinrail_proto::domain::Role::{self, ClusterAdmin, NetworkAdmin, ServerAdmin, StorageAdmin};
+use twinrail_raft_store::state::State;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Need {
@@ -29,8 +31,11 @@ const TABLE: &[(&str, &str, Need)] = &[
     ("grpc.health.v1.Health", "Check Watch List", Need::Nothing),
     ("grpc.reflection.v1.ServerReflection", "ServerReflectionInfo", READ),
     ("grpc.reflection.v1alpha.ServerReflection", "ServerReflectionInfo", READ),
+    ("twinrail.v1.AccessListService", "ListAccessLists GetAccessList", READ),
+    ("twinrail.v1.AccessListService", "CreateAccessList UpdateAccessList RenameAccessList DeleteAccessList", NETWORK),
     ("twinrail.v1.ClusterService", "GetCluster ListPaths ListAuditEntries", READ),
     ("twinrail.v1.ClusterService", "UpdateCluster Rebalance UpgradeCluster CancelUpgrade FinalizeUpgrade", CLUSTER),
+    ("twinrail.v1.ClusterService", "RotateCa", Need::Proved(&[ClusterAdmin])),
     ("twinrail.v1.DirectorService", "ListDirectors GetDirector ListDirectorPorts", READ),
     ("twinrail.v1.DirectorService", "CreateDirector UpdateDirector RenameDirector DeleteDirector", CLUSTER),
     ("twinrail.v1.DirectorService", "DrainDirector ResumeDirector RestartDirector TransferLeadership", CLUSTER),
@@ -80,6 +85,14 @@ const TABLE: &[(&str, &str, Need)] = &[
 pub fn need(path: &str) -> Option<Need> {
     let (service, method) = path.strip_prefix('/')?.split_once('/')?;
     TABLE.iter().find(|it| it.0 == service && it.1.split(' ').any(|it| it == method)).map(|it| it.2)
+}
+
+/// The roles that may update a pool, if a LAN or SAN allows it. Its ranges are then part of that network's limits.
+pub fn roles_for_allowed_pool(state: &State, pool: &Name) -> Option<&'static [Role]> {
+    if state.lans().values().any(|lan| lan.value.limits.allowed_mac_pools.contains(pool)) {
+        return Some(&[NetworkAdmin, ClusterAdmin]);
+    }
+    state.sans().values().any(|san| san.value.allowed_wwn_pools.contains(pool)).then_some(&[StorageAdmin, ClusterAdmin])
 }
 
 #[cfg(test)]

@@ -5,20 +5,21 @@ use std::collections::BTreeMap;
 use prost_types::FieldMask;
 use tonic::Status;
 use twinrail_proto::domain::{
-    Application, Description, Director, FailoverReceipt, Lan, Name, Pool, Profile, QosPolicy, Resource, ResourceKey,
-    ResourceKind, Revision, San, SanSpec, Server, Template, User,
+    AccessList, Application, Description, Director, FailoverReceipt, Lan, Name, Pool, Profile, QosPolicy, Resource,
+    ResourceKey, ResourceKind, Revision, San, SanSpec, Server, Template, User,
 };
 use twinrail_proto::grpc::convert::{
-    ApplicationFields, Path, Problems, Stamp, parse_etag, parse_name, parse_reference, read_application,
-    read_description, read_director, read_lan, read_pool, read_qos_policy, read_san, read_server, read_template,
-    read_user, resource_name, write_director, write_failover, write_lan, write_pool, write_profile, write_qos_policy,
-    write_san, write_server, write_template, write_user,
+    ApplicationFields, Path, Problems, Stamp, parse_etag, parse_name, parse_reference, read_access_list,
+    read_application, read_description, read_director, read_lan, read_pool, read_qos_policy, read_san, read_server,
+    read_template, read_user, resource_name, write_access_list, write_director, write_failover, write_lan, write_pool,
+    write_profile, write_qos_policy, write_san, write_server, write_template, write_user,
 };
 use twinrail_proto::grpc::v1;
 use twinrail_raft_store::state::{Applied, Operation, State, Versioned};
 
 use super::call::{ChangeHead, Head};
 use super::page::{Page, Pager};
+use super::permissions::roles_for_allowed_pool;
 use super::update::Update;
 use super::{Api, event, status};
 use crate::director::Intent;
@@ -87,6 +88,7 @@ readable! {
     Profile, Profile, profiles, write_profile;
     FailoverReceipt, Failover, failovers, write_failover;
     User, User, users, write_user;
+    AccessList, AccessList, access_lists, write_access_list;
 }
 
 macro_rules! writable {
@@ -127,6 +129,7 @@ writable! {
     QosPolicy, QosPolicy, "qos_policy", "qos_policy_id", read_qos_policy, CreateQosPolicy, UpdateQosPolicy { policy };
     Template, Template, "template", "template_id", read_template, CreateTemplate, UpdateTemplate { template };
     User, User, "user", "user_id", read_user, CreateUser, UpdateUser { user };
+    AccessList, AccessList, "access_list", "access_list_id", read_access_list, CreateAccessList, UpdateAccessList { list };
 }
 
 impl UpdatableResource for Profile {
@@ -283,7 +286,13 @@ impl Api {
             let value = checked(|problems| T::read(message, name.clone(), &at, problems))?;
             Ok(T::update(value, if_match))
         };
-        let head = update.head(head);
+        let mut head = update.head(head);
+        if T::KIND == ResourceKind::Pool
+            && head.head().permit().is_some()
+            && let Some(roles) = roles_for_allowed_pool(&*self.read(head.head(), false).await?, &name)
+        {
+            head = head.requiring(roles);
+        }
         loop {
             let (head, operation) = self.merge(&head, &update, present, read).await?;
             match self.change_resource::<T>(&head, name.clone(), Intent::Apply(operation)).await {

@@ -20,6 +20,7 @@ use twinrail_datapath::{DownCause, Event, Machine};
 use twinrail_proto::domain::Rail;
 use twinrail_proto::grpc::internal::v1::agent_service_server::AgentServiceServer;
 use twinrail_proto::grpc::internal::v1::backup_service_server::BackupServiceServer;
+use twinrail_proto::grpc::internal::v1::ca_service_server::CaServiceServer;
 use twinrail_proto::grpc::internal::v1::home_service_server::HomeServiceServer;
 use twinrail_proto::grpc::internal::v1::inspection_service_server::InspectionServiceServer;
 use twinrail_proto::grpc::internal::v1::join_service_server::JoinServiceServer;
@@ -29,6 +30,7 @@ use twinrail_raft_store::store::{StateView, Store};
 use twinrail_security::Kind;
 
 use super::access::join::JoinEndpoint;
+use super::access::rotation::{CaEndpoint, follow_rotation};
 use super::access::security::Security;
 use super::bootstrap::bootstrap;
 use super::bootstrap::founders::found_with_all;
@@ -177,6 +179,7 @@ impl Director {
         director.spawn("problems", watch_problems(core.clone()));
         director.spawn("tasks", follow_tasks(core.clone()));
         director.spawn("upgrade", follow_upgrade(core.clone()));
+        director.spawn("CA rotation", follow_rotation(core.clone()));
         director.spawn("membership", membership::follow_directors(core.clone()));
         director.spawn("election", async move {
             look_around(&core).await;
@@ -215,12 +218,14 @@ impl Director {
                 .max_decoding_message_size(raft::MAX_MESSAGE);
             let agents = AgentServiceServer::new(AgentEndpoint { core: core.clone() });
             let backups = BackupServiceServer::new(BackupEndpoint { cluster: Cluster::new(core.clone()) });
+            let authorities = CaServiceServer::new(CaEndpoint { core: core.clone() });
             let served = server()
                 .add_service(InterceptedService::new(raft, peer_check.clone()))
                 .add_service(InterceptedService::new(leader, peer_check.clone()))
                 .add_service(InterceptedService::new(homes, peer_check.clone()))
                 .add_service(InterceptedService::new(inspections, peer_check.clone()))
                 .add_service(InterceptedService::new(monitor, peer_check.clone()))
+                .add_service(InterceptedService::new(authorities, peer_check.clone()))
                 .add_service(InterceptedService::new(backups, peer_check))
                 .add_service(InterceptedService::new(agents, PeerCheck::new(&core, Kind::Server)))
                 .add_service(JoinServiceServer::new(JoinEndpoint { cluster: Cluster::new(core.clone()) }))

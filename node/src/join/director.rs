@@ -1,10 +1,11 @@
 //! How a director's machine gets the cluster's CA.
 
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use clap::Args;
 use futures::future::LocalBoxFuture;
-use twinrail_security::{Authority, Kind, files};
+use twinrail_security::{Authorities, Authority, Kind, files};
 
 use super::new_director::Joining;
 use super::redeem::{JoinError, TokenSource};
@@ -52,7 +53,8 @@ pub fn join_director(arguments: DirectorJoin) -> LocalBoxFuture<'static, Result<
         }
         files::check_writable(&folder)?;
         let had_one = folder.join(files::CA_KEY).exists();
-        Authority::from_secret_pem(&given.redeem(Default::default()).await?.authority)?.write(&folder)?;
+        let authority = Authority::from_secret_pem(&given.redeem(Default::default()).await?.authority)?;
+        Authorities::from(Arc::new(authority)).write(&folder)?;
         let next = if had_one {
             "Restart the director"
         } else {

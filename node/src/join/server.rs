@@ -84,7 +84,7 @@ pub fn join_server(arguments: ServerJoin) -> LocalBoxFuture<'static, Result<Stri
         check_writable(&config, &path, !added.is_empty())?;
         let key = PrivateKey::generate()?;
         let answer = given.redeem(JoinRequest { public_key: key.public().der(), ..Default::default() }).await?;
-        _ = std::fs::remove_file(folder.join(files::RAIL_KEY));
+        [files::RAIL_KEY, files::OTHER_RAIL_KEY].into_iter().try_for_each(|name| files::remove(&folder, name))?;
         Credentials::create(&folder, &answer.authority, key, &answer.certificate)?;
         append(&path, &added).map_err(cannot("write", &path))?;
         let next = match agent::is_running(&config.state_dir) {
@@ -113,7 +113,9 @@ fn refuse_another_ca(config: &ServerConfig, token: &Token) -> Result<(), JoinErr
     }
     Err(JoinError::Unfit(format!(
         "this server belongs to a cluster, and the token is from a director with another CA. Create the token on a member of \
-         the server's cluster. Only if that cluster is gone for good: stop the agent, delete epochs.json in {}, and join again",
+         the server's cluster. If a rotation of the CA has locked the server out, stop the agent, delete {}, and join again. \
+         Only if the cluster is gone for good, delete epochs.json in {} as well",
+        config.security_dir().display(),
         config.state_dir.display()
     )))
 }

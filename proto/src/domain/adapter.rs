@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{
     AdapterId, AllowedMacs, Application, Claims, Description, Epoch, HostAddress, IpRoute, LunChoice, MacAddress, Mtu,
-    Name, ProfileMove, Revision, ServiceState, VlanMode, Wwn,
+    Name, ProfileMove, Restrictions, Revision, ServiceState, VlanMode, Wwn,
 };
 
 /// Where a vNIC's MAC comes from.
@@ -37,13 +37,15 @@ pub struct VnicSettings {
     pub ip_pools: Vec<Name>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub routes: Vec<IpRoute>,
+    #[serde(default, skip_serializing_if = "Restrictions::is_empty")]
+    pub restrictions: Restrictions,
 }
 
 impl VnicSettings {
     /// Everything but the LAN has its default.
     pub fn on(lan: Name) -> Self {
-        let (allowed_macs, ip_pools, routes) = Default::default();
-        Self { lan, vlan: VlanMode::Native, mtu: Mtu::DEFAULT, qos: None, allowed_macs, ip_pools, routes }
+        let (allowed_macs, ip_pools, routes, restrictions) = Default::default();
+        Self { lan, vlan: VlanMode::Native, mtu: Mtu::DEFAULT, qos: None, allowed_macs, ip_pools, routes, restrictions }
     }
 }
 

@@ -18,6 +18,10 @@ pub enum IpError {
     Route(String),
     #[error("the destination {0} has host bits set; use {network}", network = .0.trunc())]
     HostBits(IpNet),
+    #[error("{0:?} is not an IP address or a prefix, such as 10.0.0.5, 10.8.0.0/16 or 2001:db8::/64")]
+    Prefix(String),
+    #[error("{0} has host bits set; use {network} for the subnet, or {host} for the address", network = .0.trunc(), host = .0.addr())]
+    PrefixHostBits(IpNet),
     #[error("the gateway {gateway} is not a unicast address of the same IP version as {destination}")]
     Gateway { gateway: IpAddr, destination: IpNet },
 }
@@ -67,6 +71,38 @@ impl FromStr for HostAddress {
 fn parse_net(text: &str) -> Option<IpNet> {
     let (ip, prefix_length) = text.split_once('/')?;
     IpNet::new(ip.parse().ok()?, prefix_length.parse().ok()?).ok()
+}
+
+/// A range of addresses, such as `10.8.0.0/16`. An address alone is read as a prefix of full length.
+#[derive(Clone, Copy, Debug, Display, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(try_from = "String", into = "String")]
+pub struct Prefix(IpNet);
+
+impl Prefix {
+    pub fn net(self) -> IpNet {
+        self.0
+    }
+
+    pub fn contains(self, other: impl Into<Self>) -> bool {
+        self.0.contains(&other.into().0)
+    }
+}
+
+impl From<IpAddr> for Prefix {
+    fn from(address: IpAddr) -> Self {
+        Self(address.into())
+    }
+}
+
+impl FromStr for Prefix {
+    type Err = IpError;
+
+    fn from_str(text: &str) -> Result<Self, IpError> {
+        let text = text.trim();
+        let net = parse_net(text).or_else(|| text.parse::<IpAddr>().ok().map(IpNet::from));
+        let net = net.ok_or_else(|| IpError::Prefix(text.to_owned()))?;
+        if net == net.trunc() { Ok(Self(net)) } else { Err(IpError::PrefixHostBits(net)) }
+    }
 }
 
 /// A route through a vNIC, written as `ip route` does.
@@ -146,7 +182,7 @@ macro_rules! stored_as_text {
     )*};
 }
 
-stored_as_text!(HostAddress, IpRoute);
+stored_as_text!(HostAddress, IpRoute, Prefix);
 
 /// The addresses of an inclusive range, in order.
 pub fn addresses_in((first, last): (HostAddress, HostAddress)) -> impl Iterator<Item = HostAddress> {

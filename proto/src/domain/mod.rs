@@ -2,10 +2,12 @@
 //! when it is read from disk or the wire.
 
 mod access;
+mod access_list;
 mod adapter;
 mod allowed_macs;
 pub mod api_address;
 mod application;
+mod ca_rotation;
 mod claims;
 mod cluster;
 mod description;
@@ -20,6 +22,7 @@ mod number;
 mod problem;
 mod recovery;
 mod resource;
+mod restrictions;
 mod san;
 mod task;
 mod timing;
@@ -27,19 +30,21 @@ mod upgrade;
 mod uplink;
 
 pub use access::{KeyId, Role, User};
+pub use access_list::{AccessList, AccessRule, AccessRuleError, Direction, MAX_RULES, PortRange};
 pub use adapter::{
     Adapter, AdapterKind, Binding, BindingPhase, Home, MacSource, PendingRelease, Prepared, Profile, Renamed,
     TrafficState, Vhba, VhbaTemplate, Vnic, VnicSettings, VnicTemplate, WwnSource, tap_name,
 };
 pub use allowed_macs::{AllowedMacs, AllowedMacsError};
 pub use application::{Application, Labels, Mount, MoveProblem, MoveState, OnServerLoss, ProfileMove};
+pub use ca_rotation::{CaMember, CaRotation, CaStep};
 pub use claims::Claims;
 pub use cluster::{AdminState, Director, DirectorRole, Rail, RailAddresses, Server};
 pub use description::{Description, DescriptionError};
 pub use failover::{FailoverCause, FailoverReceipt, HomeMove, PhaseTime, ReceiptMove};
 pub use grace::{QuorumGrace, QuorumGraceError};
 pub use identity::{IdentityError, MacAddress, Wwn};
-pub use ip::{HostAddress, IpError, IpRoute, addresses_in};
+pub use ip::{HostAddress, IpError, IpRoute, Prefix, addresses_in};
 pub use ipnet::IpNet;
 pub use mount_option::{MountOption, MountOptionError};
 pub use name::{Name, NameError};
@@ -48,6 +53,7 @@ pub use number::{AdapterId, DirectorId, Epoch, Revision};
 pub use problem::{Acknowledgement, ClusterProblem, ProblemKey, Severity};
 pub use recovery::{DEFAULT_RESTARTS, MAX_RECOVERY_MOVES, MAX_RESTARTS, OnFailure, Recovery, ServiceState};
 pub use resource::{Lan, Pool, PoolRanges, QosPolicy, Resource, ResourceKey, ResourceKind, Template, TemplateMode};
+pub use restrictions::{LanLimits, MAX_RESTRICTION_ENTRIES, Restrictions, VlanSet, VlanSetError};
 pub use san::{
     ChapSecret, FcHba, FcPort, IscsiLogin, IscsiPort, LunChoice, LunNumber, MAX_LUNS, MAX_MASKED_WWPNS, MAX_PORTALS,
     MAX_SAN_DISKS, San, SanDigests, SanDisk, SanError, SanFence, SanFiles, SanKind, SanMasks, SanPort, SanProblem,

@@ -4,8 +4,8 @@ use derive_more::Display;
 use serde::{Deserialize, Serialize};
 
 use super::{
-    Application, Description, Director, FailoverReceipt, HostAddress, MacAddress, Name, Profile, San, Server, User,
-    VhbaTemplate, VnicTemplate, Wwn,
+    AccessList, Application, Description, Director, FailoverReceipt, HostAddress, LanLimits, MacAddress, Name, Profile,
+    San, Server, User, VhbaTemplate, VnicTemplate, Wwn,
 };
 
 /// A network outside. `lans/{name}`.
@@ -17,6 +17,8 @@ pub struct Lan {
     /// Overrides the detected speed of the ports.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub port_mbps: Option<u32>,
+    #[serde(default, skip_serializing_if = "LanLimits::is_empty")]
+    pub limits: LanLimits,
     #[serde(default, skip_serializing_if = "Description::is_empty")]
     pub description: Description,
 }
@@ -100,6 +102,7 @@ pub enum ResourceKind {
     Profile,
     Failover,
     User,
+    AccessList,
 }
 
 impl ResourceKind {
@@ -116,6 +119,7 @@ impl ResourceKind {
             Self::Profile => "profiles",
             Self::Failover => "failovers",
             Self::User => "users",
+            Self::AccessList => "accessLists",
         }
     }
 
@@ -132,6 +136,7 @@ impl ResourceKind {
             Self::Profile => "profile",
             Self::Failover => "failover",
             Self::User => "user",
+            Self::AccessList => "access list",
         }
     }
 }
@@ -158,6 +163,7 @@ pub enum Resource {
     Profile(Box<Profile>),
     Failover(Box<FailoverReceipt>),
     User(User),
+    AccessList(AccessList),
 }
 
 impl Resource {
@@ -173,6 +179,7 @@ impl Resource {
             Self::Profile(it) => (ResourceKind::Profile, &it.name),
             Self::Failover(it) => (ResourceKind::Failover, &it.name),
             Self::User(it) => (ResourceKind::User, &it.name),
+            Self::AccessList(it) => (ResourceKind::AccessList, &it.name),
         };
         ResourceKey { kind, name: name.clone() }
     }

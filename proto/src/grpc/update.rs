@@ -56,8 +56,8 @@ const FIRST_RELEASE: &[(&str, &str)] = &[
     ("FixedWwns", "wwpn wwnn"),
 ];
 
-/// Entries of lists and maps that every client sends whole: a field that is missing in one is not taken from the old entry.
-const SENT_WHOLE: [&str; 2] = ["Mount", "IpRange"];
+/// Messages that every client sends whole: a field that is missing in one is not taken from the old message.
+const SENT_WHOLE: [&str; 4] = ["Mount", "IpRange", "Restrictions", "LanLimits"];
 
 static FIELDS: LazyLock<Fields> = LazyLock::new(|| Fields::of(&POOL));
 

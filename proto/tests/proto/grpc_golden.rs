@@ -126,7 +126,13 @@ fn server() {
 #[test]
 fn networks() {
     let uplinks = BTreeMap::from([(name("d1"), "lan0".to_owned()), (name("d2"), "lan1".to_owned())]);
-    let lan = Lan { name: name("prod"), uplinks: uplinks.clone(), port_mbps: None, description: Default::default() };
+    let lan = Lan {
+        name: name("prod"),
+        uplinks: uplinks.clone(),
+        port_mbps: None,
+        limits: Default::default(),
+        description: Default::default(),
+    };
     insta::assert_json_snapshot!(to_json(&write_lan(&lan, STAMP)));
     let port = |text: &str| text.parse::<SanPort>().unwrap();
     let iscsi = port("iscsi://192.0.2.7:3260/iqn.2026-11.net.example:array");

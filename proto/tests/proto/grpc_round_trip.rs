@@ -115,9 +115,32 @@ fn vnic_settings() -> impl Strategy<Value = VnicSettings> {
     let allowed = prop::sample::select(lists).prop_map(|it| AllowedMacs::parse(it).unwrap());
     let routes = prop::sample::subsequence(vec!["default via 10.0.0.1", "192.0.2.0/24", "fd00::/8 via fe80::1"], 0..3);
     let parts = (name(), vlan(), mtu(), prop::option::of(name()), allowed, prop::option::of(name()), routes);
-    parts.prop_map(|(lan, vlan, mtu, qos, allowed_macs, pool, routes)| {
+    (parts, restrictions()).prop_map(|((lan, vlan, mtu, qos, allowed_macs, pool, routes), restrictions)| {
         let (ip_pools, routes) = (Vec::from_iter(pool), routes.iter().map(|it| it.parse().unwrap()).collect());
-        VnicSettings { lan, vlan, mtu, qos, allowed_macs, ip_pools, routes }
+        VnicSettings { lan, vlan, mtu, qos, allowed_macs, ip_pools, routes, restrictions }
+    })
+}
+
+fn restrictions() -> impl Strategy<Value = Restrictions> {
+    let prefix =
+        prop::sample::select(vec!["10.0.0.5", "10.8.0.0/16", "2001:db8::/64"]).prop_map(|it| it.parse().unwrap());
+    let sources = prop::collection::btree_set(prefix, 0..3);
+    let parts = (any::<bool>(), sources, prop::collection::btree_set(mac(), 0..3), prop::option::of(name()));
+    parts.prop_map(|(enforce_addresses, allowed_sources, peers, access_list)| Restrictions {
+        enforce_addresses,
+        allowed_sources,
+        peers,
+        access_list,
+    })
+}
+
+fn limits() -> impl Strategy<Value = LanLimits> {
+    let parts =
+        (restrictions(), prop::sample::select(vec!["", "native,10-20"]), prop::collection::btree_set(name(), 0..3));
+    parts.prop_map(|(restrictions, vlans, allowed_mac_pools)| {
+        let Restrictions { enforce_addresses, allowed_sources: allowed_prefixes, peers, access_list } = restrictions;
+        let allowed_vlans = vlans.parse().unwrap();
+        LanLimits { allowed_vlans, allowed_mac_pools, allowed_prefixes, enforce_addresses, peers, access_list }
     })
 }
 
@@ -157,7 +180,7 @@ fn san() -> impl Strategy<Value = San> {
                 None if ports.is_empty() => SanKind::Unreached { login, files },
                 None => SanKind::Iscsi { ports, login },
             };
-            San { name, fence, kind, description: description() }
+            San { allowed_wwn_pools: [name.clone()].into(), name, fence, kind, description: description() }
         },
     )
 }
@@ -264,8 +287,8 @@ proptest! {
     }
 
     #[test]
-    fn lans(name in name(), uplinks in uplinks(), stamp in stamp()) {
-        let value = Lan { name: name.clone(), uplinks, port_mbps: None, description: description() };
+    fn lans(name in name(), uplinks in uplinks(), limits in limits(), stamp in stamp()) {
+        let value = Lan { name: name.clone(), uplinks, port_mbps: None, limits, description: description() };
         prop_assert_eq!(read!(read_lan, write_lan(&value, stamp), name), Ok(value));
     }
 

@@ -69,6 +69,7 @@ impl State {
         self.note(command, &changes);
         self.commit_problems(command);
         self.commit_tasks(command, &changes.events);
+        self.commit_ca_change(command);
         if changes.extras.cluster.is_some() {
             self.record.cluster = changes.extras.cluster.take();
             self.record.founded_at = Some(changes.at);

@@ -11,7 +11,7 @@ use super::draft::{Changes, adapter_path};
 use super::limits::{MAX_AUDIT_ENTRIES, MAX_AUDIT_TEXT, MAX_AUDITED_REFUSALS};
 use super::outcome::{Change, Event};
 use super::record::AuditEntry;
-use super::{Command, MoveStep, Operation, ServiceAction, State, TaskChange};
+use super::{CaChange, Command, MoveStep, Operation, ServiceAction, State, TaskChange};
 
 /// What is corrected.
 const TIME: &str = "the time";
@@ -37,6 +37,7 @@ impl State {
         let unseen = refused
             || matches!(command.operation, Operation::AcknowledgeProblem { .. } | Operation::ConfirmOff { .. })
             || matches!(&command.operation, Operation::ChangeTask(change) if change.is_requested())
+            || matches!(&command.operation, Operation::ChangeCa(change) if change.is_audited())
             || matches!(command.operation, Operation::Finalize { level } if self.cluster().is_some() && Some(level) > self.record.level)
             || matches!(
                 command.operation,
@@ -136,6 +137,8 @@ fn describe(operation: &Operation) -> (&'static str, String, String) {
         UpdateQosPolicy { policy, .. } => on("update", ResourceKind::QosPolicy, &policy.name),
         EnforceQosPolicies => ("enforce", "qosPolicies".to_owned(), String::new()),
         RecordLinkSpeeds(_) => ("record", "link speeds".to_owned(), String::new()),
+        CreateAccessList(it) => on("create", ResourceKind::AccessList, &it.name),
+        UpdateAccessList { list, .. } => on("update", ResourceKind::AccessList, &list.name),
         CreateTemplate(it) => on("create", ResourceKind::Template, &it.name),
         UpdateTemplate { template, .. } => on("update", ResourceKind::Template, &template.name),
         Rename { key, to, .. } => ("rename", key.to_string(), format!(" to {to}")),
@@ -185,7 +188,19 @@ fn describe(operation: &Operation) -> (&'static str, String, String) {
             (verb, format!("problems/{}", problem.name), format!(": {}", cut(&problem.text)))
         }
         ChangeTask(change) => describe_task_change(change),
+        ChangeCa(change) => describe_ca_change(change),
     }
+}
+
+fn describe_ca_change(change: &CaChange) -> (&'static str, String, String) {
+    let (verb, detail) = match change {
+        CaChange::Begin { fingerprint, force } => {
+            ("rotate the CA of", format!(" to {}{}", cut(fingerprint), if *force { ", by force" } else { "" }))
+        }
+        CaChange::Cancel => ("cancel the CA rotation of", String::new()),
+        CaChange::Report { .. } | CaChange::Advance { .. } => ("complete the CA rotation of", String::new()),
+    };
+    (verb, "cluster".to_owned(), detail)
 }
 
 fn describe_task_change(change: &TaskChange) -> (&'static str, String, String) {

@@ -2,14 +2,14 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 use twinrail_proto::domain::{
-    AdapterId, AdapterKind, AdminState, Application, Claims, ClusterProblem, Description, Director, DirectorId, Epoch,
-    FailoverReceipt, HomeMove, HostAddress, KeyId, Lan, LunChoice, MacAddress, MacSource, MoveProblem, Name,
-    PendingRelease, PhaseTime, Pool, Prepared, QosPolicy, QuorumGrace, RailAddresses, Renamed, ResourceKey, Revision,
-    SanSpec, Server, Template, Timing, UnixMillis, User, VnicSettings, Wwn, WwnSource,
+    AccessList, AdapterId, AdapterKind, AdminState, Application, Claims, ClusterProblem, Description, Director,
+    DirectorId, Epoch, FailoverReceipt, HomeMove, HostAddress, KeyId, Lan, LunChoice, MacAddress, MacSource,
+    MoveProblem, Name, PendingRelease, PhaseTime, Pool, Prepared, QosPolicy, QuorumGrace, RailAddresses, Renamed,
+    ResourceKey, Revision, SanSpec, Server, Template, Timing, UnixMillis, User, VnicSettings, Wwn, WwnSource,
 };
 
 use super::compatibility::rules;
-use super::{Former, LinkSpeeds, RequestId, TaskChange};
+use super::{CaChange, Former, LinkSpeeds, RequestId, TaskChange};
 
 /// One change of the replicated state, as it is stored in the Raft log.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -287,6 +287,11 @@ pub enum Operation {
     EnforceQosPolicies,
     /// Replaces the speeds that machines have read from their devices.
     RecordLinkSpeeds(LinkSpeeds),
+    CreateAccessList(AccessList),
+    UpdateAccessList {
+        list: AccessList,
+        if_match: Option<Revision>,
+    },
     CreateTemplate(Template),
     /// For an updating template, all its profiles change in the same command, or the command is rejected.
     UpdateTemplate {
@@ -308,8 +313,8 @@ pub enum Operation {
         to: Name,
         if_match: Option<Revision>,
     },
-    /// Deletes a LAN, SAN, pool, QoS policy, template or user. Rejected while another resource refers to it; the
-    /// rejection names that resource.
+    /// Deletes a LAN, SAN, pool, QoS policy, access list, template or user. Rejected while another resource refers to it;
+    /// the rejection names that resource.
     Delete {
         key: ResourceKey,
         if_match: Option<Revision>,
@@ -463,6 +468,7 @@ pub enum Operation {
         withdraw: bool,
     },
     ChangeTask(TaskChange),
+    ChangeCa(CaChange),
 }
 
 impl Command {

@@ -53,7 +53,8 @@ impl Vocabulary {
     pub const RELEASE_0_2: Self = Self::ACCESS;
     /// Pending moves and undeployments, recovering bindings from servers after a restore, applications, spares and QoS.
     pub const RELEASE_0_3: Self = Self(13);
-    /// Claims on disks and addresses, permits for services, problems, tasks, descriptions and the quorum grace.
+    /// Claims on disks and addresses, permits for services, problems, tasks, descriptions, the quorum grace,
+    /// restrictions of adapters, and the rotation of the CA.
     pub const RELEASE_0_4: Self = Self(14);
     pub const NEWEST: Self = Self::RELEASE_0_4;
 

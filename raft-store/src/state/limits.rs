@@ -16,6 +16,8 @@ pub const MAX_POOLS: usize = 256;
 pub const MAX_RANGES_PER_POOL: usize = 64;
 /// QoS policies of a cluster: the datapath keeps a table of them for each adapter.
 pub const MAX_QOS_POLICIES: usize = 256;
+/// Access lists of a cluster: the kernel datapath has a table of them.
+pub const MAX_ACCESS_LISTS: usize = 256;
 /// Templates of a cluster.
 pub const MAX_TEMPLATES: usize = 1_000;
 /// Profiles of a cluster: an updating template may change all of them in one command.

@@ -20,6 +20,8 @@ mod apply;
 mod audit;
 mod bandwidth;
 pub(crate) mod branch;
+mod ca_change;
+mod ca_rotation;
 mod command;
 pub mod compatibility;
 mod digest;
@@ -49,11 +51,12 @@ use std::time::Duration;
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use twinrail_proto::domain::{
-    Adapter, AdapterId, Director, FailoverReceipt, KeyId, Lan, MacAddress, Name, Pool, Profile, QosPolicy, Revision,
-    San, Server, Template, Timing, UnixMillis, User, Wwn,
+    AccessList, Adapter, AdapterId, Director, FailoverReceipt, KeyId, Lan, MacAddress, Name, Pool, Profile, QosPolicy,
+    Revision, San, Server, Template, Timing, UnixMillis, User, Wwn,
 };
 
 pub use bandwidth::{Link, LinkLoad, LinkSpeeds, reservable};
+pub use ca_change::CaChange;
 pub use command::{Command, MoveStep, Operation, ProfileSpec, ServiceAction, VhbaSpec, VnicSpec};
 pub use compatibility::{Vocabulary, rules};
 pub use invariants::Violation;
@@ -90,7 +93,7 @@ macro_rules! tables {
 impl State {
     tables!(
         directors: Director, servers: Server, lans: Lan, sans: San, pools: Pool, qos_policies: QosPolicy,
-        templates: Template, profiles: Profile, failovers: FailoverReceipt, users: User
+        templates: Template, profiles: Profile, failovers: FailoverReceipt, users: User, access_lists: AccessList
     );
 
     /// The cluster's name, or `None` before it is bootstrapped.

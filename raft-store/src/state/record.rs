@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use serde::{Deserialize, Serialize};
 use twinrail_proto::domain::{
-    Acknowledgement, AdapterId, ClusterProblem, Director, DirectorId, FailoverReceipt, KeyId, Lan, MacAddress, Name,
-    Pool, Profile, QosPolicy, QuorumGrace, ResourceKey, Revision, San, Server, Task, Template, Timing, UnixMillis,
-    User, Wwn,
+    AccessList, Acknowledgement, AdapterId, CaRotation, ClusterProblem, Director, DirectorId, FailoverReceipt, KeyId,
+    Lan, MacAddress, Name, Pool, Profile, QosPolicy, QuorumGrace, ResourceKey, Revision, San, Server, Task, Template,
+    Timing, UnixMillis, User, Wwn,
 };
 
 use super::Change;
@@ -95,6 +95,10 @@ pub(super) struct Record {
     pub failovers: Table<FailoverReceipt>,
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub users: Table<User>,
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub access_lists: Table<AccessList>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub ca_rotation: Option<CaRotation>,
     /// The revoked keys of servers, oldest first.
     #[serde(skip_serializing_if = "VecDeque::is_empty")]
     pub revoked_keys: VecDeque<KeyId>,

@@ -17,6 +17,11 @@ const MOST: usize = 500;
 const REST: UnixMillis = 24 * 3_600 * 1_000;
 
 impl State {
+    /// The directors' files say how far a rotation really is. If it is unfinished, they begin it again.
+    pub(crate) fn forget_ca_rotation(&mut self) {
+        self.record.ca_rotation = None;
+    }
+
     /// Quarantines the identities that each pool would allocate next, and returns their number by pool. A pool
     /// allocates its lowest free identity, so these are the ones that it may have allocated after the backup.
     pub(crate) fn rest_what_comes_next(&mut self, now: UnixMillis) -> BTreeMap<Name, usize> {

@@ -3,13 +3,14 @@
 use std::collections::BTreeMap;
 
 use twinrail_proto::domain::{
-    Director, FailoverReceipt, Lan, MAX_DIRECTORS, Name, Pool, Profile, QosPolicy, Resource, ResourceKey, ResourceKind,
-    San, Server, Template, User,
+    AccessList, Director, FailoverReceipt, Lan, MAX_DIRECTORS, Name, Pool, Profile, QosPolicy, Resource, ResourceKey,
+    ResourceKind, San, Server, Template, User,
 };
 
 use super::effects::Described;
 use super::limits::{
-    MAX_FAILOVERS, MAX_LANS, MAX_POOLS, MAX_PROFILES, MAX_QOS_POLICIES, MAX_SANS, MAX_SERVERS, MAX_TEMPLATES, MAX_USERS,
+    MAX_ACCESS_LISTS, MAX_FAILOVERS, MAX_LANS, MAX_POOLS, MAX_PROFILES, MAX_QOS_POLICIES, MAX_SANS, MAX_SERVERS,
+    MAX_TEMPLATES, MAX_USERS,
 };
 use super::record::{Record, Table};
 
@@ -28,6 +29,7 @@ pub(super) struct Overlays {
     profiles: Overlay<Profile>,
     failovers: Overlay<FailoverReceipt>,
     users: Overlay<User>,
+    access_lists: Overlay<AccessList>,
 }
 
 /// Read access to the resources of a record or of a draft.
@@ -105,11 +107,15 @@ stored!(Template, Template, templates, MAX_TEMPLATES, Resource::Template);
 stored!(Profile, Profile, profiles, MAX_PROFILES, |it| Resource::Profile(Box::new(it)));
 stored!(FailoverReceipt, Failover, failovers, MAX_FAILOVERS, |it| Resource::Failover(Box::new(it)));
 stored!(User, User, users, MAX_USERS, Resource::User);
+stored!(AccessList, AccessList, access_lists, MAX_ACCESS_LISTS, Resource::AccessList);
 
 /// Runs a statement once for each kind, in the order of [`ResourceKind`]. `$alias` names the kind's type in it.
 macro_rules! for_each_kind {
     ($alias:ident => $statement:expr) => {
-        for_each_kind!($alias => $statement; Director, Server, Lan, San, Pool, QosPolicy, Template, Profile, FailoverReceipt, User)
+        for_each_kind!(
+            $alias => $statement;
+            Director, Server, Lan, San, Pool, QosPolicy, Template, Profile, FailoverReceipt, User, AccessList
+        )
     };
     ($alias:ident => $statement:expr; $($type:ident),*) => {{
         $({

@@ -139,6 +139,7 @@ impl Backup {
         let mut machine = Machine::from(self.image);
         debug_assert!(machine.last_applied.index().is_some());
         let resting = machine.state.rest_what_comes_next(now);
+        machine.state.forget_ca_rotation();
         machine.state.confirm_others_off(identity.director);
         (machine, term, resting)
     }

@@ -2,6 +2,8 @@
 
 mod state_applications;
 mod state_bandwidth;
+mod state_ca_rotation;
+mod state_delegation;
 mod state_golden;
 mod state_grace;
 mod state_limits;

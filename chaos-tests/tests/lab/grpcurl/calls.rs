@@ -76,6 +76,16 @@ pub const CALLS: &[Call] = &[
     answers("QosPolicyService/ListQosPolicies", "{}", &[("/qosPolicies/0/enforced", "true"), ("/qosPolicies/0/name", r#""qosPolicies/gold""#)]),
     refuses("QosPolicyService/CreateQosPolicy", r#"{"qosPolicyId": "bad", "qosPolicy": {"minMbps": 2, "maxMbps": 1}}"#, &["BadRequest", "qos_policy.min_mbps"]),
 
+    // Access lists, and a preview of a new CA.
+    answers("AccessListService/CreateAccessList", r#"{"accessListId": "web", "accessList": {"rules": ["ALLOW in 6 port 443"]}}"#, &[("/accessList/rules/0", r#""allow in tcp port 443""#)]),
+    refuses("AccessListService/CreateAccessList", r#"{"accessListId": "bad", "accessList": {"rules": ["allow in", "allow in port 1"]}}"#, &["BadRequest", "access_list.rules[1]"]),
+    answers("AccessListService/UpdateAccessList", r#"{"accessList": {"name": "accessLists/web", "rules": ["allow out"]}}"#, &[("/accessList/rules/0", r#""allow out""#)]),
+    answers("AccessListService/RenameAccessList", r#"{"name": "accessLists/web", "newId": "www"}"#, &[("/accessList/name", r#""accessLists/www""#)]),
+    answers("AccessListService/GetAccessList", r#"{"name": "accessLists/www"}"#, &[("/rules/0", r#""allow out""#), ("/rules/1", "null")]),
+    answers("AccessListService/ListAccessLists", "{}", &[("/totalSize", "1")]),
+    answers("AccessListService/DeleteAccessList", r#"{"name": "accessLists/www"}"#, &[("/outcome/effects/0/resource", r#""accessLists/www""#)]),
+    answers("ClusterService/RotateCa", r#"{"validateOnly": true}"#, &[("/outcome/validateOnly", "true")]),
+
     // A template, a profile made from it, its adapters.
     answers("TemplateService/CreateTemplate", r#"{"templateId": "db", "template": {"mode": "TEMPLATE_MODE_UPDATING", "vnics": {"eth0": {"lan": "lans/prod", "macPool": "pools/macs"}}, "vhbas": {"hba0": {"san": "sans/array", "wwnPool": "pools/wwns"}}}}"#, &[("/template/name", r#""templates/db""#)]),
     answers("TemplateService/GetTemplate", r#"{"name": "templates/db"}"#, &[("/vhbas/hba0/wwnPool", r#""pools/wwns""#)]),

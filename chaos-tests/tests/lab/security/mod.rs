@@ -6,6 +6,7 @@ mod ports;
 mod reinstalled;
 mod renewals;
 mod roles;
+mod rotation;
 
 use anyhow::{Context, Result};
 use tonic::client::Grpc;

@@ -20,7 +20,7 @@ fn may(role: &str, service: &str, method: &str) -> bool {
     let reads = ["Get", "List", "Watch"].iter().any(|it| method.starts_with(it)) && method != "ListTargets";
     let changes: &[&str] = match role {
         "server-admin" => &["Server", "Profile", "Template", "Vnic", "Vhba", "Problem", "Task"],
-        "network-admin" => &["Lan", "Vnic", "Pool", "QosPolicy", "Problem"],
+        "network-admin" => &["Lan", "Vnic", "AccessList", "Pool", "QosPolicy", "Problem"],
         "storage-admin" => &["San", "Vhba", "Pool", "QosPolicy", "Problem"],
         _ => &[],
     };
@@ -45,6 +45,10 @@ fn every_method_answers_the_roles_that_may_call_it_and_nobody_else() -> Result<(
             for (caller, credentials) in &callers {
                 let channel = api::connect(address, credentials.as_deref()).await?;
                 for (service, method) in &methods {
+                    // An empty request would replace the CA. The tests in `rotation` make this call.
+                    if (*caller, *method) == ("cluster-admin", "RotateCa") {
+                        continue;
+                    }
                     let ended = call(&channel, &format!("/twinrail.v1.{service}/{method}")).await?;
                     let refusal =
                         Some(ended.code()).filter(|it| [Code::Unauthenticated, Code::PermissionDenied].contains(it));

@@ -4,8 +4,11 @@ use std::io::Read;
 use std::os::unix::net::UnixStream;
 
 use anyhow::{Result, ensure};
+use twinrail_chaos_tests::lab::counters::Counter;
+use twinrail_chaos_tests::lab::layout::{LAN_HOST, LAN_HOST_NAME};
+use twinrail_chaos_tests::lab::scenario::wait_until;
 
-use super::{is_on, layout, start};
+use super::{WITHIN, is_on, layout, start};
 use crate::harness::in_lab;
 
 const DISK: &str = "'nbd+unix:///?socket=/run/twinrail/vm1/hba0/lun1.sock'";
@@ -45,5 +48,36 @@ fn only_the_guest_moves_a_prepared_profile() -> Result<()> {
         lab.script("s2", &io("-c 'write -P 3 4k 4k'"))?;
         lab.script("s1", &io("-c 'read -P 3 4k 4k' -c 'read -P 2 0 4k'"))?;
         is_on(lab, "s1")
+    })
+}
+
+#[test]
+fn restrictions_hold_during_a_live_move() -> Result<()> {
+    in_lab(layout(2), |lab| {
+        let (_array, cli) = (start(lab)?, lab.any_cli()?);
+        let stolen = Counter::start(lab, LAN_HOST_NAME, "stolen", "ip saddr 10.70.0.222")?;
+        cli.run_all([
+            "vnic update vm1/eth0 --enforce-addresses --allow-source 10.70.0.8/31",
+            "profile deploy vm1 --server s1",
+            "profile move vm1 --server s2 --live",
+        ])?;
+        let host_mac = lab.mac_of(LAN_HOST_NAME, "lan0")?;
+        let mut pings = Vec::new();
+        for (server, own) in [("s1", "10.70.0.8"), ("s2", "10.70.0.9")] {
+            for address in [own, "10.70.0.222"] {
+                lab.script(server, &format!("ip address add {address}/24 dev twr_v1"))?;
+                lab.script(server, &format!("ip neighbour replace {LAN_HOST} lladdr {host_mac} dev twr_v1"))?;
+                let arguments = ["-q", "-i", "0.005", "-W", "0.005", "-I", address, &LAN_HOST.to_string()];
+                pings.push(lab.spawn(server, &format!("ping-{server}-{address}"), "ping".as_ref(), &arguments)?);
+            }
+        }
+        let from_source = Counter::start(lab, LAN_HOST_NAME, "from_source", "ip saddr 10.70.0.8")?;
+        let from_target = Counter::start(lab, LAN_HOST_NAME, "from_target", "ip saddr 10.70.0.9")?;
+        wait_until(WITHIN, "pings from the source", || Ok(from_source.packets()? > 20))?;
+        lab.script("s2", &format!("qemu-io -f raw -c 'write 0 4k' {DISK}"))?;
+        is_on(lab, "s2")?;
+        wait_until(WITHIN, "pings from the target", || Ok(from_target.packets()? > 20))?;
+        ensure!(stolen.packets()? == 0, "{} forbidden packets have passed", stolen.packets()?);
+        Ok(())
     })
 }

@@ -50,7 +50,7 @@ mod tests {
     use twinrail_proto::domain::RailAddresses;
 
     use super::*;
-    use crate::auth::{Demands, Keyring, Policy, RailKey};
+    use crate::auth::{Demands, Keyring, Policy, RailKey, RailKeys};
     use crate::head::Head;
 
     fn rails(end: usize) -> RailAddresses {
@@ -152,6 +152,23 @@ mod tests {
                 prop_assert!(world.carries());
             }
             world.settle();
+        }
+
+        #[test]
+        fn a_change_of_the_rail_key_loses_no_frame(acts in prop::collection::vec(acts(), 6), first in 0..2_usize) {
+            let [old, new] = [7, 8].map(|byte| RailKey([byte; 32]));
+            let steps = [RailKeys { signing: old, other: Some(new) }, RailKeys { signing: new, other: Some(old) }, new.into()];
+            let mut world = World::agreed();
+            for (keys, acts) in steps.into_iter().zip(acts.chunks(2)) {
+                for (end, acts) in [first, 1 - first].into_iter().zip(acts) {
+                    world.processes[end].set(rails(end), [(rails(1 - end), keys)]);
+                    for &act in acts.iter().filter(|(what, ..)| *what != 0) {
+                        world.act(act);
+                        prop_assert!(world.carries());
+                    }
+                }
+                world.settle();
+            }
         }
 
         #[test]

@@ -220,6 +220,7 @@ pub fn carried(id: u32, epoch: u64, vlan: VlanMode, server: usize) -> DirectorAd
         allowed_macs: Default::default(),
         lan: lan(),
         vlan,
+        filter: Default::default(),
         server: server_name(server),
         state: Carry::Carry,
     }

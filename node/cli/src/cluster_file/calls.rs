@@ -19,6 +19,8 @@ pub enum Call {
     UpdatePool(v1::Pool),
     CreateQosPolicy(String, v1::QosPolicy),
     UpdateQosPolicy(v1::QosPolicy),
+    CreateAccessList(String, v1::AccessList),
+    UpdateAccessList(v1::AccessList),
     CreateTemplate(String, v1::Template),
     UpdateTemplate(v1::Template),
     CreateProfile(Box<v1::CreateProfileRequest>),
@@ -71,6 +73,13 @@ impl Call {
             Self::UpdateQosPolicy(qos_policy) => {
                 update!(qos_policies: get_qos_policy(GetQosPolicyRequest), update_qos_policy(UpdateQosPolicyRequest { qos_policy }))
             }
+            Self::CreateAccessList(access_list_id, access_list) => {
+                send!(access_lists.create_access_list(CreateAccessListRequest { access_list_id, access_list }))
+            }
+            Self::UpdateAccessList(access_list) => update!(
+                access_lists: get_access_list(GetAccessListRequest),
+                update_access_list(UpdateAccessListRequest { access_list })
+            ),
             Self::CreateTemplate(template_id, template) => {
                 send!(templates.create_template(CreateTemplateRequest { template_id, template }))
             }

@@ -45,21 +45,28 @@ fn references(file: &ClusterFile) -> Vec<Reference<'_>> {
     let mut all = Vec::new();
     for (name, lan) in &file.lan {
         all.extend(lan.uplink.keys().map(|it| (format!("lan {name}: uplink.{it}"), ResourceKind::Director, it)));
+        all.extend(
+            lan.allowed_mac_pools.iter().map(|it| (format!("lan {name}: allowed_mac_pools"), ResourceKind::Pool, it)),
+        );
+        all.extend(lan.access_list.iter().map(|it| (format!("lan {name}: access_list"), ResourceKind::AccessList, it)));
     }
     for (name, san) in &file.san {
         all.extend(san.uplink.keys().map(|it| (format!("san {name}: uplink.{it}"), ResourceKind::Director, it)));
+        all.extend(
+            san.allowed_wwn_pools.iter().map(|it| (format!("san {name}: allowed_wwn_pools"), ResourceKind::Pool, it)),
+        );
     }
     for (name, template) in &file.template {
         let place = format!("template {name}");
         all.extend(template.vnic.iter().flat_map(|(name, vnic)| of_adapter(&place, name, vnic)));
-        all.extend(ip_pools(&place, &template.vnic));
+        all.extend(of_vnics(&place, &template.vnic));
         all.extend(template.vhba.iter().flat_map(|(name, vhba)| of_adapter(&place, name, vhba)));
     }
     for (name, profile) in &file.profile {
         let place = format!("profile {name}");
         all.extend(profile.template.iter().map(|it| (format!("{place}: template"), ResourceKind::Template, it)));
         all.extend(profile.vnic.iter().flatten().flat_map(|(name, vnic)| of_adapter(&place, name, vnic)));
-        all.extend(profile.vnic.iter().flat_map(|it| ip_pools(&place, it)));
+        all.extend(profile.vnic.iter().flat_map(|it| of_vnics(&place, it)));
         all.extend(profile.vhba.iter().flatten().flat_map(|(name, vhba)| of_adapter(&place, name, vhba)));
     }
     all
@@ -70,9 +77,14 @@ fn of_adapter<'a, A: Adapter>(place: &str, name: &Name, it: &'a A) -> impl Itera
     named.into_iter().filter_map(move |(field, kind, name)| Some((format!("{place}.{field}"), kind, name.as_ref()?)))
 }
 
-fn ip_pools<'a>(place: &str, vnics: &'a BTreeMap<Name, Vnic>) -> Vec<Reference<'a>> {
+/// The references that only vNICs have.
+fn of_vnics<'a>(place: &str, vnics: &'a BTreeMap<Name, Vnic>) -> Vec<Reference<'a>> {
     let pools = vnics.iter().flat_map(|(name, vnic)| vnic.ip_pool.iter().map(move |it| (name, it)));
-    pools.map(|(name, pool)| (format!("{place}: vnic.{name}.ip_pool"), ResourceKind::Pool, pool)).collect()
+    let pools = pools.map(|(name, pool)| (format!("{place}: vnic.{name}.ip_pool"), ResourceKind::Pool, pool));
+    let lists = vnics.iter().filter_map(|(name, vnic)| {
+        Some((format!("{place}: vnic.{name}.access_list"), ResourceKind::AccessList, vnic.access_list.as_ref()?))
+    });
+    pools.chain(lists).collect()
 }
 
 /// Finds IP addresses that the file gives to two vNICs in the same LAN and VLAN.
@@ -105,6 +117,7 @@ fn known(kind: ResourceKind, file: &ClusterFile, present: &Present) -> Vec<Strin
         ResourceKind::San => names(&file.san, &present.sans),
         ResourceKind::Pool => names(&file.pool, &present.pools),
         ResourceKind::QosPolicy => names(&file.qos, &present.qos_policies),
+        ResourceKind::AccessList => names(&file.access_list, &present.access_lists),
         ResourceKind::Template => names(&file.template, &present.templates),
         _ => present.directors.keys().map(Name::to_string).collect(),
     }

@@ -5,6 +5,7 @@
 //!   LANs, SANs, pools, QoS policies, new templates ─▶ profiles with fixed identities ─▶ changed templates ─▶ the rest
 //! ```
 //!
+//! Access lists, and the pools that a LAN or SAN allows, come before everything else.
 //! Fixed identities are thus reserved before any are allocated, unless a template change adds the adapter.
 
 use std::collections::BTreeMap;
@@ -16,7 +17,7 @@ use super::ClusterFile;
 use super::addresses::gives_address;
 use super::calls::Call;
 use super::context::{Context, Templates};
-use super::entries::{Lan, Pool, Profile, Qos, San, Secrets, Template};
+use super::entries::{AccessList, Lan, Pool, Profile, Qos, San, Secrets, Template};
 use super::present::Present;
 use super::profiles;
 use super::step::{Change, Step, differences};
@@ -100,6 +101,10 @@ impl Section for Qos {
     const NOUN: &'static str = "qos";
 }
 
+impl Section for AccessList {
+    const NOUN: &'static str = "access_list";
+}
+
 impl Section for Template {
     const NOUN: &'static str = "template";
 
@@ -136,6 +141,17 @@ macro_rules! put {
 impl Planner<'_> {
     fn networks(&mut self, file: &ClusterFile, secrets: &BTreeMap<Name, Secrets>) {
         let Self { present, described, .. } = *self;
+        let is_allowed = |pool: &Name| {
+            file.lan.values().any(|lan| lan.allowed_mac_pools.contains(pool))
+                || file.san.values().any(|san| san.allowed_wwn_pools.contains(pool))
+        };
+        self.pools(file, is_allowed);
+        for (name, list) in &file.access_list {
+            let call = |it: &AccessList| {
+                Ok(put!(present.access_lists, name, it.message(), CreateAccessList, UpdateAccessList))
+            };
+            self.put(name, list, described.access_list.get(name), call);
+        }
         for (name, lan) in &file.lan {
             let call = |lan: &Lan| Ok(put!(present.lans, name, lan.message(), CreateLan, UpdateLan));
             self.put(name, lan, described.lan.get(name), call);
@@ -145,13 +161,18 @@ impl Planner<'_> {
             let call = |san: &San| Ok(put!(present.sans, name, san.message(secrets), CreateSan, UpdateSan));
             self.put(name, san, described.san.get(name), call);
         }
-        for (name, pool) in &file.pool {
-            let call = |pool: &Pool| Ok(put!(present.pools, name, pool.message()?, CreatePool, UpdatePool));
-            self.put(name, pool, described.pool.get(name), call);
-        }
+        self.pools(file, |pool| !is_allowed(pool));
         for (name, qos) in &file.qos {
             let call = |it: &Qos| Ok(put!(present.qos_policies, name, it.message(), CreateQosPolicy, UpdateQosPolicy));
             self.put(name, qos, described.qos.get(name), call);
+        }
+    }
+
+    fn pools(&mut self, file: &ClusterFile, wanted: impl Fn(&Name) -> bool) {
+        let Self { present, described, .. } = *self;
+        for (name, pool) in file.pool.iter().filter(|(name, _)| wanted(name)) {
+            let call = |pool: &Pool| Ok(put!(present.pools, name, pool.message()?, CreatePool, UpdatePool));
+            self.put(name, pool, described.pool.get(name), call);
         }
     }
 

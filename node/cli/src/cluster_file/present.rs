@@ -2,10 +2,11 @@
 
 use std::collections::BTreeMap;
 
+use tonic::Code;
 use twinrail_proto::domain::Name;
 use twinrail_proto::grpc::v1;
 
-use super::entries::{Lan, Pool, Profile, Qos, San, Template, each, own};
+use super::entries::{AccessList, Lan, Pool, Profile, Qos, San, Template, each, own};
 use super::{ClusterFile, Failure};
 use crate::session::{Session, list_all};
 
@@ -17,6 +18,7 @@ pub struct Present {
     pub sans: BTreeMap<Name, v1::San>,
     pub pools: BTreeMap<Name, v1::Pool>,
     pub qos_policies: BTreeMap<Name, v1::QosPolicy>,
+    pub access_lists: BTreeMap<Name, v1::AccessList>,
     pub templates: BTreeMap<Name, v1::Template>,
     pub profiles: BTreeMap<Name, v1::Profile>,
 }
@@ -29,7 +31,14 @@ impl Present {
                 each(items, |item| Ok((own(&item.name)?, item)))?
             }};
         }
+        let access_lists: Result<_, Failure> =
+            async { Ok(read!(access_lists.list_access_lists(ListAccessListsRequest), access_lists)) }.await;
         Ok(Self {
+            access_lists: match access_lists {
+                // A director before 0.4 has none.
+                Err(Failure::Refused(status)) if status.code() == Code::Unimplemented => BTreeMap::new(),
+                other => other?,
+            },
             directors: read!(directors.list_directors(ListDirectorsRequest), directors),
             lans: read!(lans.list_lans(ListLansRequest), lans),
             sans: read!(sans.list_sans(ListSansRequest), sans),
@@ -48,6 +57,7 @@ impl Present {
             lan: all(&self.lans, Lan::describe)?,
             san: all(&self.sans, San::describe)?,
             qos: all(&self.qos_policies, |it| Ok(Qos::describe(it)))?,
+            access_list: all(&self.access_lists, AccessList::describe)?,
             template: all(&self.templates, Template::describe)?,
             pool,
             profile,

@@ -11,7 +11,7 @@ use twinrail_proto::grpc::convert::write_grace;
 use twinrail_proto::grpc::v1;
 
 use super::drain::{homes, moved};
-use super::{grace, problem, server, spares, upgrade};
+use super::{grace, problem, rotate_ca, server, spares, upgrade};
 use crate::failure::Failure;
 use crate::output::{Readable, table};
 use crate::session::{Session, act, list_all, send};
@@ -49,6 +49,12 @@ pub enum ClusterCommand {
     /// Complete an upgrade: enable the new release's features, and give up the rollback.
     #[command(alias = "finalise")]
     Finalize,
+    /// Replace the cluster's CA, without interrupting traffic.
+    ///
+    /// Do this after a director was removed or stolen. The directors complete the rotation by themselves, when all
+    /// machines and users have followed. With --force, they do not wait for users or for servers that are off, which are
+    /// then locked out. While a rotation is in progress, the command follows it instead of starting another one.
+    RotateCa(rotate_ca::RotateCa),
     /// Show the audit log, newest entry first.
     Audit {
         /// Maximum number of entries, 1 to 1000.
@@ -198,6 +204,7 @@ impl ClusterCommand {
                 session.print_done(&response, response.outcome.as_ref(), done);
             }
             Self::Upgrade(upgrade) => upgrade.run(session).await?,
+            Self::RotateCa(rotation) => rotation.run(session).await?,
             Self::Finalize => act!(session, cluster.finalize_upgrade(FinalizeUpgradeRequest {}), "finalised"),
             Self::Audit { limit, resource } => {
                 let request = v1::ListAuditEntriesRequest {
@@ -375,6 +382,7 @@ impl Readable for v1::Cluster {
         facts.extend(self.spare_coverage.as_ref().map(spares::coverage_fact));
         facts.extend(carriers(&self.directors).map(|it| ("carrier", it)));
         facts.extend(security(&self.directors));
+        facts.extend(self.ca_rotation.as_ref().map(|rotation| ("CA rotation", rotate_ca::describe(rotation))));
         if !self.state_hash.is_empty() {
             facts.push(("state hash", format!("{} at revision {}", self.state_hash, self.state_revision)));
         }

@@ -1,5 +1,6 @@
 //! The nouns. Each has its verbs for clap, their API requests, and the display of its resources.
 
+mod access_list;
 mod adapter;
 mod application;
 mod cluster;
@@ -24,6 +25,8 @@ mod profile_move;
 mod profile_service;
 mod qos;
 mod recovery;
+mod restrictions;
+mod rotate_ca;
 mod san;
 mod san_chap;
 mod server;
@@ -59,7 +62,7 @@ pub use task::TaskCommand;
 pub use template::template_changes;
 pub use token::TokenCommand;
 pub use top::Top;
-pub use user::{UserCommand, renew_if_due};
+pub use user::{UserCommand, follow_ca_rotation, renew_if_due};
 pub use verbs::Verb;
 pub use vhba::VhbaCommand;
 pub use vnic::VnicCommand;

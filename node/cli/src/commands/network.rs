@@ -10,6 +10,7 @@ use twinrail_proto::domain::ResourceKind;
 use twinrail_proto::grpc::v1;
 
 use super::description::{DescriptionOption, description_fact};
+use super::restrictions::{LimitOptions, limit_facts};
 use super::san::SanSettings;
 use super::settle::follow_all;
 use super::stamp_facts;
@@ -28,7 +29,7 @@ impl ResourceCommands for v1::Lan {
     const NOUN: &str = "LAN";
     const ABOUT_LIST: &str = "List LANs";
     const ABOUT_CREATE: &str = "Create a LAN";
-    const ABOUT_UPDATE: &str = "Change a LAN's uplinks or their speed";
+    const ABOUT_UPDATE: &str = "Change a LAN's uplinks, their speed, or the limits on its vNICs";
     const ABOUT_RENAME: &str = "Rename a LAN and update all references to it";
     const ABOUT_DELETE: &str = "Delete an unused LAN";
 }
@@ -74,6 +75,8 @@ pub struct LanSettings {
     #[arg(long, value_name = "RATE")]
     port_speed: Option<Speed>,
     #[command(flatten)]
+    limits: Box<LimitOptions>,
+    #[command(flatten)]
     description: DescriptionOption,
 }
 
@@ -83,6 +86,7 @@ impl Content for LanSettings {
     fn write_into(self, lan: &mut v1::Lan) -> Result<(), Failure> {
         self.description.write_into(&mut lan.description);
         lan.port_mbps = self.port_speed.map_or(lan.port_mbps, |it| it.0);
+        lan.limits = self.limits.apply_to(lan.limits.take());
         Ok(())
     }
 }
@@ -189,6 +193,7 @@ impl Readable for v1::Lan {
 
     fn facts(&self, now: SystemTime) -> Vec<(&'static str, String)> {
         let mut facts = vec![("name", short(&self.name))];
+        facts.extend(limit_facts(self.limits.as_ref()));
         facts.extend(description_fact(&self.description));
         facts.extend(stamp_facts(self.create_time.as_ref(), self.update_time.as_ref(), &self.etag, now));
         facts

@@ -10,9 +10,11 @@ use twinrail_proto::grpc::v1;
 use twinrail_proto::grpc::v1::list_targets_response::Target;
 
 use super::description::{DescriptionOption, description_fact};
+use super::restrictions::allowed_pools;
 use super::san_chap::{ChapSettings, read_chap};
 use super::stamp_facts;
 use super::verbs::{Content, Verb};
+use super::vnic::pools_text;
 use crate::failure::Failure;
 use crate::output::{Readable, table};
 use crate::session::Session;
@@ -20,6 +22,7 @@ use crate::spec::{Words, by_name, not_both, take_away};
 use crate::text::{NOTHING, age, format_bytes, or_nothing, parse_bytes, short, uplinks_text, yes};
 
 #[derive(Subcommand, Debug)]
+#[expect(clippy::large_enum_variant, reason = "a process has one")]
 pub enum SanCommand {
     #[command(flatten)]
     Standard(Verb<v1::San>),
@@ -105,6 +108,9 @@ pub struct SanSettings {
     /// File-backed SAN: unmap a LUN from a WWPN, such as 50:01:43:80:00:00:00:01,lun=0 (repeatable).
     #[arg(long, value_name = "WWPN,lun=LUN", value_parser = hidden)]
     remove_mask: Vec<(String, u32)>,
+    /// Pools in which all WWNs of vHBAs must be, or `any` (comma-separated).
+    #[arg(long, value_name = "POOLS", value_delimiter = ',')]
+    allowed_wwn_pools: Option<Vec<String>>,
     #[command(flatten)]
     description: DescriptionOption,
 }
@@ -131,6 +137,9 @@ impl Content for SanSettings {
         san.initiator_prefix = self.initiator_prefix.unwrap_or(std::mem::take(&mut san.initiator_prefix));
         self.description.write_into(&mut san.description);
         self.chap.write_into(san)?;
+        if let Some(pools) = self.allowed_wwn_pools {
+            san.allowed_wwn_pools = allowed_pools(pools);
+        }
         san.header_digest = self.header_digest.unwrap_or(san.header_digest);
         san.data_digest = self.data_digest.unwrap_or(san.data_digest);
         let hidden = |it: &v1::LunMask, wwpn: &str, lun: u32| it.lun == lun && same_wwn(&it.wwpn, wwpn);
@@ -223,6 +232,9 @@ impl Readable for v1::San {
             facts.extend(self.target_chap.as_ref().map(|it| ("array's CHAP user", it.user.clone())));
             facts.extend([("header digest", yes(self.header_digest)), ("data digest", yes(self.data_digest))]);
         }
+        facts.extend(
+            (!self.allowed_wwn_pools.is_empty()).then(|| ("allowed WWN pools", pools_text(&self.allowed_wwn_pools))),
+        );
         facts.extend(description_fact(&self.description));
         facts.extend(stamp_facts(self.create_time.as_ref(), self.update_time.as_ref(), &self.etag, now));
         facts

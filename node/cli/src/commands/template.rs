@@ -11,6 +11,7 @@ use twinrail_proto::grpc::v1;
 
 use super::application::{ApplicationOptions, mount_part, setting_facts};
 use super::description::{DescriptionOption, description_fact};
+use super::restrictions::restriction_facts;
 use super::settle::follow_all;
 use super::stamp_facts;
 use super::verbs::{Create, Resource, ResourceCommands, Update, present};
@@ -212,6 +213,14 @@ impl Readable for v1::Template {
             parts.push(("further MACs", table(&["VNIC", "ALLOWED"], further)));
         }
         parts.extend(ip_part(self));
+        let restrictions = self.vnics.iter().flat_map(|(name, vnic)| {
+            let facts = restriction_facts(vnic.restrictions.as_ref());
+            facts.into_iter().map(|(label, value)| vec![name.clone(), label.to_owned(), value])
+        });
+        let restrictions: Vec<_> = restrictions.collect();
+        if !restrictions.is_empty() {
+            parts.push(("restrictions", table(&["VNIC", "SETTING", "VALUE"], restrictions)));
+        }
         if !self.vhbas.is_empty() {
             parts.push(("vHBAs", table(&["NAME", "SAN", "QOS", "WWN POOL"], vhbas)));
         }

@@ -62,7 +62,7 @@ enum Role {
     Viewer,
     /// Manages servers, server tokens, profiles, templates, vNICs and vHBAs.
     ServerAdmin,
-    /// Manages LANs, vNICs, pools and QoS policies.
+    /// Manages LANs, vNICs, access lists, pools and QoS policies.
     NetworkAdmin,
     /// Manages SANs, vHBAs, pools and QoS policies.
     StorageAdmin,
@@ -152,13 +152,46 @@ async fn certify(session: &Session, name: &str, folder: &Path) -> Result<(), Fai
 
 async fn renew(session: &Session, credentials: &Credentials) -> Result<v1::Certificate, Failure> {
     let renewed = session.users().get_own_certificate(session.ask(v1::GetOwnCertificateRequest {})).await?.into_inner();
-    credentials.renew(&renewed.certificate).map_err(stopped)?;
+    let has_new_cas = !credentials.trusts(&renewed.ca_certificate);
+    // The directors would take the use of this certificate to mean that it is saved.
+    if has_new_cas && session.dry_run() {
+        return Ok(renewed);
+    }
+    let former = credentials.certificate().pem();
+    credentials
+        .trust(&renewed.ca_certificate)
+        .and_then(|_| credentials.renew(&renewed.certificate))
+        .map_err(stopped)?;
+    if !session.dry_run()
+        && let Err(error) = credentials.save()
+    {
+        if has_new_cas {
+            credentials.renew(&former).map_err(stopped)?;
+        }
+        return Err(stopped(error));
+    }
     // The open connection still uses the old certificate.
     session.endpoints().disconnect();
-    if !session.dry_run() {
-        credentials.save().map_err(stopped)?;
+    if has_new_cas {
+        // A rotation waits until the new certificate is used.
+        session.users().get_caller(session.ask(v1::GetCallerRequest {})).await?;
     }
     Ok(renewed)
+}
+
+/// Renews the user's credentials if the cluster's CAs are not those in `ca.crt`. The next call repeats what fails.
+pub async fn follow_ca_rotation(session: &Session) {
+    let Some(credentials) = session.credentials_in_use() else { return };
+    let follow = async {
+        let caller = session.users().get_caller(session.ask(v1::GetCallerRequest {})).await?.into_inner();
+        if !caller.user.is_empty() && !credentials.trusts(&caller.ca_certificate) {
+            renew(session, credentials).await?;
+        }
+        Ok(())
+    };
+    if let Ok(Err(Failure::Stopped(problem))) = tokio::time::timeout(session.timeout() / 4, follow).await {
+        eprintln!("warning: the cluster's CA is being replaced, but your credentials cannot follow: {problem}");
+    }
 }
 
 /// Runs before every command. Errors are ignored here, because the command itself reports an unusable certificate.

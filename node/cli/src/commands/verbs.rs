@@ -235,6 +235,10 @@ resources! {
         get_qos_policy GetQosPolicyRequest, create_qos_policy CreateQosPolicyRequest,
         update_qos_policy UpdateQosPolicyRequest, rename_qos_policy RenameQosPolicyRequest,
         delete_qos_policy DeleteQosPolicyRequest;
+    AccessList access_list access_list_id access_lists: list_access_lists ListAccessListsRequest,
+        get_access_list GetAccessListRequest, create_access_list CreateAccessListRequest,
+        update_access_list UpdateAccessListRequest, rename_access_list RenameAccessListRequest,
+        delete_access_list DeleteAccessListRequest;
     Template template template_id templates: list_templates ListTemplatesRequest, get_template GetTemplateRequest,
         create_template CreateTemplateRequest, update_template UpdateTemplateRequest { force },
         rename_template RenameTemplateRequest, delete_template DeleteTemplateRequest;

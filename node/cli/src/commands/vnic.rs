@@ -5,17 +5,19 @@ use std::str::FromStr;
 use std::time::SystemTime;
 
 use clap::Args;
+use comfy_table::Table;
 use twinrail_proto::domain::{HostAddress, ResourceKind};
 use twinrail_proto::grpc::convert::vnic_like;
 use twinrail_proto::grpc::v1;
 
 use super::adapter::{AdapterCommand, AdapterOptions, device, epoch};
+use super::restrictions::{RestrictionOptions, drop_facts, restriction_facts, rule_part};
 use super::traffic::traffic_facts;
 use super::verbs::Content;
 use crate::failure::Failure;
 use crate::ip::Route;
 use crate::output::{Readable, home};
-use crate::spec::{Words, mac_source, vlan};
+use crate::spec::{Words, items, mac_source, unless_none, vlan};
 use crate::text::{NOTHING, carrier, full, full_or_nothing, numbers, or_nothing, short};
 
 pub type VnicCommand = AdapterCommand<VnicContent>;
@@ -65,6 +67,8 @@ pub struct VnicContent {
     /// A deployed vNIC keeps its device name until the profile is moved or redeployed.
     #[arg(long, value_name = "NAME")]
     device_name: Option<String>,
+    #[command(flatten)]
+    restrictions: RestrictionOptions,
 }
 
 impl AdapterOptions for VnicContent {
@@ -89,6 +93,7 @@ impl Content for VnicContent {
             ip_pool,
             route,
             device_name,
+            restrictions,
         } = self;
         if let Some(source) = mac_source(mac.as_deref(), mac_pool.as_deref()).map_err(Failure::Usage)? {
             vnic.mac_source = Some(source);
@@ -121,18 +126,9 @@ impl Content for VnicContent {
             vnic.device_name = unless_none(&name).to_owned();
         }
         vnic.mtu = mtu.or(vnic.mtu);
+        vnic.restrictions = restrictions.apply_to(vnic.restrictions.take());
         Ok(())
     }
-}
-
-/// The value `none` clears a setting.
-fn unless_none(text: &str) -> &str {
-    if text.eq_ignore_ascii_case("none") { "" } else { text }
-}
-
-/// Splits `A+B`, or `none`.
-fn items(text: &str) -> Vec<String> {
-    if unless_none(text).is_empty() { Vec::new() } else { text.split('+').map(str::to_owned).collect() }
 }
 
 fn ip_pools(text: &str) -> Vec<String> {
@@ -162,7 +158,8 @@ impl FromStr for VnicWords {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        let keys = "lan mac-pool mac vlan trunk mtu qos allow-macs address ip-pool route device-name";
+        let keys = "lan mac-pool mac vlan trunk mtu qos allow-macs address ip-pool route device-name \
+            enforce-addresses allow-source peer access-list";
         let words = Words::parse(text, &keys.split(' ').collect::<Vec<_>>())?;
         words.number("vlan")?;
         words.get("mtu").map(mtu).transpose()?;
@@ -184,6 +181,7 @@ impl VnicWords {
             routes: list::<Route>("route", words.get("route").unwrap_or_default())?,
             device_name: unless_none(words.get("device-name").unwrap_or_default()).to_owned(),
             mac_pool: words.reference("mac-pool", ResourceKind::Pool),
+            restrictions: RestrictionOptions::of_words(words)?.apply_to(None),
         })
     }
 
@@ -208,6 +206,7 @@ impl VnicWords {
         vnic.ip_pools = if omits("ip-pool") { old.ip_pools } else { vnic.ip_pools };
         vnic.routes = if omits("route") { old.routes } else { vnic.routes };
         vnic.device_name = if omits("device-name") { old.device_name } else { vnic.device_name };
+        vnic.restrictions = RestrictionOptions::of_words(&self.0)?.apply_to(old.restrictions);
         Ok((name, vnic))
     }
 
@@ -284,6 +283,7 @@ impl Readable for v1::Vnic {
         facts.extend((!self.ip_pools.is_empty()).then(|| ("IP pools", pools_text(&self.ip_pools))));
         facts.extend(self.routes.iter().map(|it| ("route", it.clone())));
         facts.extend((!self.allowed_macs.is_empty()).then(|| ("further MACs", self.allowed_macs.join(", "))));
+        facts.extend(restriction_facts(self.restrictions.as_ref()));
         facts.extend(self.device.iter().flat_map(|it| &it.carrier).flat_map(datapath_facts));
         facts.extend(traffic_facts(self.device.as_ref(), ["sending", "receiving"]));
         facts.extend(self.device.iter().flat_map(drop_facts));
@@ -292,15 +292,10 @@ impl Readable for v1::Vnic {
         facts.push(("etag", or_nothing(&self.etag)));
         facts
     }
-}
 
-fn drop_facts(device: &v1::Device) -> impl Iterator<Item = (&'static str, String)> {
-    let drops = [
-        (device.wrong_mac_frames, "a source MAC that is not allowed (see --allow-mac)"),
-        (device.wrong_vlan_frames, "a VLAN that is not allowed (see --trunk)"),
-    ];
-    let text = |(frames, cause)| ("DROPPED", format!("{frames} frames at its current home, for {cause}"));
-    drops.into_iter().filter(|(frames, _)| *frames > 0).map(text)
+    fn parts(&self, _now: SystemTime) -> Vec<(&'static str, Table)> {
+        self.device.iter().filter_map(rule_part).collect()
+    }
 }
 
 fn datapath_facts(it: &v1::Carrier) -> Vec<(&'static str, String)> {

@@ -32,7 +32,7 @@ use self::logins::{Logins, link};
 use self::routes::{Mode, Site};
 use self::upstream::{Identity, Upstream};
 use crate::Format;
-use crate::commands::renew_if_due;
+use crate::commands::{follow_ca_rotation, renew_if_due};
 use crate::failure::Failure;
 use crate::output::say;
 use crate::session::{Session, send};
@@ -136,6 +136,10 @@ impl Web {
         loop {
             tokio::time::sleep(REFRESH_EVERY).await;
             renew_if_due(session).await;
+            follow_ca_rotation(session).await;
+            if let Ok(identity) = self.identity(session).await {
+                upstream.set_identity(identity);
+            }
             if let Ok(endpoints) = self.endpoints(session).await {
                 upstream.set_endpoints(endpoints);
             }

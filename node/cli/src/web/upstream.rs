@@ -33,6 +33,7 @@ const STAGGER: Duration = Duration::from_millis(50);
 /// Number of times that a call is sent before it fails.
 const ATTEMPTS: usize = 4;
 
+#[derive(Clone)]
 pub enum Identity {
     Own(Found),
     /// Trusts this CA, and presents no certificate.
@@ -40,7 +41,7 @@ pub enum Identity {
 }
 
 pub struct Upstream {
-    identity: Identity,
+    identity: Mutex<Identity>,
     endpoints: Mutex<Vec<String>>,
     current: watch::Sender<Option<Channel>>,
 }
@@ -63,7 +64,12 @@ enum Health {
 
 impl Upstream {
     pub fn new(identity: Identity, endpoints: Vec<String>) -> Self {
-        Self { identity, endpoints: endpoints.into(), current: watch::Sender::new(None) }
+        Self { identity: identity.into(), endpoints: endpoints.into(), current: watch::Sender::new(None) }
+    }
+
+    /// The CA changes in a rotation.
+    pub fn set_identity(&self, identity: Identity) {
+        *self.identity.lock() = identity;
     }
 
     pub fn set_endpoints(&self, endpoints: Vec<String>) {
@@ -97,7 +103,8 @@ impl Upstream {
     }
 
     async fn connect(&self, endpoint: &str) -> Result<Channel, String> {
-        match &self.identity {
+        let identity = self.identity.lock().clone();
+        match &identity {
             Identity::Own(credentials) => connect(endpoint, credentials, CONNECT_TIMEOUT, false).await,
             Identity::Anonymous(ca) => connect_tls(endpoint, Trust::Joining(*ca), CONNECT_TIMEOUT, false).await,
         }

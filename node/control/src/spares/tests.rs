@@ -31,6 +31,7 @@ impl Bench {
             name: name("prod"),
             uplinks: [(name("d1"), "lan0".parse().unwrap())].into(),
             port_mbps: None,
+            limits: Default::default(),
             description: Default::default(),
         }));
         bench.deploy("web", "s1", on_server_loss);

@@ -55,7 +55,7 @@ fn follow(vhbas: &mut Vhbas, order: Order, own: Option<RailAddresses>) -> BTreeM
         vhbas.set_rails(own);
     }
     let directors = order.directors.iter().map(|(&id, (_, rails))| (id, *rails)).collect();
-    vhbas.set_directors(directors, order.rail_key, order.policy);
+    vhbas.set_directors(directors, order.rail_keys, order.policy);
     vhbas.allow_polling(order.polls);
     let wanted = order.vhbas.into_iter().map(|(adapter, it)| {
         let way = it.way(vhbas.way(adapter));

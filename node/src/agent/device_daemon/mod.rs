@@ -101,8 +101,12 @@ impl DeviceDaemon {
 
     /// Something of the profile may still be there. That is so until the last order has been followed.
     pub fn may_have(&self, profile: &Name) -> bool {
-        let (order, report) = (self.orders.borrow().number, self.reports.borrow());
-        order == 0 || report.order != order || report.profiles.iter().any(|it| it == profile.as_str())
+        !self.has_followed_orders() || self.reports.borrow().profiles.iter().any(|it| it == profile.as_str())
+    }
+
+    pub fn has_followed_orders(&self) -> bool {
+        let order = self.orders.borrow().number;
+        order != 0 && self.reports.borrow().order == order
     }
 
     pub fn reports(&self) -> Vec<device_report::Device> {

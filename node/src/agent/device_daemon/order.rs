@@ -2,13 +2,14 @@
 
 use std::collections::BTreeMap;
 
-use twinrail_datapath::auth::{Cipher, Demands, Policy, RailKey};
+use twinrail_datapath::auth::{Cipher, Demands, Policy, RailKey, RailKeys};
 use twinrail_datapath::{AdapterQos, QosClass};
 use twinrail_proto::domain::{AdapterId, DirectorId, Epoch, Name, RailAddresses};
 use twinrail_proto::grpc::internal::v1::{DirectorPeer, HolderOrder, holder_order};
 use twinrail_storage::commands::initiator::Home;
 
 use crate::agent::convert::{director, mask};
+use crate::agent::keys::read_rail_keys;
 use crate::agent::message_error::MessageError;
 use crate::agent::vhba::{Assigned, Way};
 
@@ -16,7 +17,7 @@ use crate::agent::vhba::{Assigned, Way};
 #[derive(Debug, Default)]
 pub struct Order {
     pub directors: BTreeMap<DirectorId, (Name, RailAddresses)>,
-    pub rail_key: Option<RailKey>,
+    pub rail_keys: Option<RailKeys>,
     pub policy: Policy,
     pub polls: bool,
     pub vhbas: BTreeMap<AdapterId, Wanted>,
@@ -65,13 +66,14 @@ impl Order {
                     timeout_s,
                 }
             });
-        let rail_key = self.rail_key.map(|it| it.0.to_vec()).unwrap_or_default();
+        let bytes = |key: Option<RailKey>| key.map(|key| key.0.to_vec()).unwrap_or_default();
         HolderOrder {
             number,
             directors: directors.collect(),
             vhbas: vhbas.collect(),
             stop: false,
-            rail_key,
+            rail_key: bytes(self.rail_keys.map(|keys| keys.signing)),
+            other_rail_key: bytes(self.rail_keys.and_then(|keys| keys.other)),
             protects_frames: self.policy.demands == Demands::Frames,
             aes_gcm: self.policy.cipher == Cipher::AesGcm,
             polls: self.polls,
@@ -88,6 +90,7 @@ impl Order {
             vhbas,
             stop: _,
             rail_key,
+            other_rail_key,
             protects_frames,
             aes_gcm,
             polls,
@@ -99,7 +102,8 @@ impl Order {
             demands: if protects_frames { Demands::Frames } else { Demands::Nothing },
             cipher: if aes_gcm { Cipher::AesGcm } else { Cipher::Aegis },
         };
-        let mut order = Self { rail_key: rail_key.try_into().ok().map(RailKey), policy, polls, ..Self::default() };
+        let mut order =
+            Self { rail_keys: read_rail_keys(&rail_key, &other_rail_key), policy, polls, ..Self::default() };
         for peer in directors {
             let (id, name, rails) = director(peer)?;
             order.directors.insert(id, (name, rails));

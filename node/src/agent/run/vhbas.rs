@@ -18,7 +18,7 @@ impl Runner {
         let directors = self.director_ids.iter().filter_map(director).collect();
         self.daemon.order(Order {
             directors,
-            rail_key: self.keys.rail_key,
+            rail_keys: self.keys.rail_keys,
             policy: self.keys.keyring.policy(),
             polls: self.daemon.polls,
             vhbas: self.agent.newest_routes().filter_map(vhba).collect(),

@@ -36,7 +36,7 @@ use std::time::{Duration, Instant};
 
 use tokio::sync::Notify;
 use twinrail_datapath::QosClass;
-use twinrail_datapath::auth::{Keyring, Policy, RailKey};
+use twinrail_datapath::auth::{Keyring, Policy, RailKeys};
 use twinrail_proto::domain::{AdapterId, DirectorId, Name, Rail, RailAddresses};
 use twinrail_proto::grpc::internal::v1::device_report;
 use twinrail_proto::rail::Incarnation;
@@ -151,11 +151,11 @@ impl Vhbas {
     pub fn set_directors(
         &mut self,
         directors: BTreeMap<DirectorId, RailAddresses>,
-        key: Option<RailKey>,
+        keys: Option<RailKeys>,
         policy: Policy,
     ) {
         self.keyring.set_policy(policy);
-        self.keyring.set(self.rails, directors.values().filter_map(|it| Some((*it, key?))));
+        self.keyring.set(self.rails, directors.values().filter_map(|it| Some((*it, keys?))));
         if self.directors != directors {
             self.running.values().for_each(|it| it.vhba.set_directors(directors.clone()));
             self.directors = directors;

@@ -117,6 +117,11 @@ impl v1::cluster_service_server::ClusterService for Api {
         Ok(Response::new(v1::FinalizeUpgradeResponse { outcome: Some(outcome) }))
     }
 
+    async fn rotate_ca(&self, request: Request<v1::RotateCaRequest>) -> Reply<v1::RotateCaResponse> {
+        let (head, request) = Head::split(request);
+        Ok(Response::new(v1::RotateCaResponse { outcome: Some(self.request_ca_rotation(head, request).await?) }))
+    }
+
     async fn list_paths(&self, request: Request<v1::ListPathsRequest>) -> Reply<v1::ListPathsResponse> {
         let v1::ListPathsRequest { peer, page_size, page_token } = request.into_inner();
         let pager = checked(|problems| {

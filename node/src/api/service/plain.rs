@@ -1,7 +1,7 @@
-//! Servers, LANs, SANs, pools, QoS policies and templates: the standard methods, and rename.
+//! Servers, LANs, SANs, pools, QoS policies, access lists and templates: the standard methods, and rename.
 
 use tonic::{Request, Response};
-use twinrail_proto::domain::{Lan, Pool, QosPolicy, ResourceKind, San, Server, Template};
+use twinrail_proto::domain::{AccessList, Lan, Pool, QosPolicy, ResourceKind, San, Server, Template};
 use twinrail_proto::grpc::v1;
 use twinrail_raft_store::state::Operation;
 
@@ -105,6 +105,17 @@ standard_service! {
             Ok(Response::new(v1::EnforceQosPoliciesResponse { outcome: Some(head.outcome(checked)) }))
         }
     }
+}
+
+standard_service! {
+    access_list_service_server::AccessListService of AccessList:
+    list_access_lists, ListAccessListsRequest, ListAccessListsResponse { access_lists };
+    get_access_list, GetAccessListRequest, AccessList;
+    create_access_list, CreateAccessListRequest { access_list_id, access_list }, CreateAccessListResponse;
+    update_access_list, UpdateAccessListRequest, UpdateAccessListResponse;
+    delete_access_list, DeleteAccessListRequest, DeleteAccessListResponse;
+    rename_access_list, RenameAccessListRequest, RenameAccessListResponse;
+    also {}
 }
 
 standard_service! {

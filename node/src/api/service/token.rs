@@ -78,7 +78,7 @@ impl v1::token_service_server::TokenService for Api {
         let named = checked(|it| parse_optional_reference(ResourceKind::User, &user, &Path::Root("user"), it))?;
         // Only a cluster admin, who can issue certificates anyway, may use a session to get another.
         let is_privileged = named.is_some() || is_session;
-        let head = if is_privileged { head.requiring(Role::ClusterAdmin) } else { head };
+        let head = if is_privileged { head.requiring(&[Role::ClusterAdmin]) } else { head };
         if let Some(permit) = head.permit().filter(|it| self.cluster.permits(it).is_err()) {
             self.cluster.note_refusal(format!("user {}", permit.user), "TokenService/CreateLoginToken").await;
         }
@@ -104,7 +104,7 @@ impl v1::token_service_server::TokenService for Api {
         login.creator.map(|it| self.cluster.permits(&it)).transpose().map_err(status::of_call)?;
         let principal = keys.principal(Kind::User, &self.cluster.permits(&login.user).map_err(status::of_call)?);
         let token = SessionToken { principal, key: login.user.key, ends: now() + SESSION_LIFETIME.as_secs() };
-        Ok(Response::new(write((token.sign(&keys.authority), token.ends))))
+        Ok(Response::new(write((token.sign(keys.authorities().issuing()), token.ends))))
     }
 }
 

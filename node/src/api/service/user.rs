@@ -5,7 +5,7 @@ use twinrail_proto::domain::{Name, ResourceKind, Role, User};
 use twinrail_proto::grpc::convert::{Path, parse_reference, reference, timestamp, write_role};
 use twinrail_proto::grpc::v1;
 use twinrail_raft_store::state::Operation;
-use twinrail_security::{Kind, PublicKey};
+use twinrail_security::{Certificate, Kind, PublicKey};
 
 use super::standard::standard_service;
 use crate::api::call::{Head, Reply};
@@ -34,8 +34,12 @@ standard_service! {
                 let key = problems.check(&Path::Root("public_key"), PublicKey::from_der(&public_key));
                 user.zip(key)
             })?;
-            let certificate = Some(self.certify(&user, &key)?).filter(|_| !validate_only);
+            let (issued, certificate) = self.certify(&user, &key)?;
             let applied = self.change(&head, Intent::Apply(Operation::SetUserKey { user, key: key.id() })).await?;
+            if !validate_only {
+                self.cluster.confirm_certificate(&issued).await;
+            }
+            let certificate = Some(certificate).filter(|_| !validate_only);
             Ok(Response::new(v1::IssueCertificateResponse { certificate, outcome: Some(head.outcome(applied)) }))
         }
 
@@ -47,7 +51,7 @@ standard_service! {
             Ok(Response::new(v1::Caller {
                 user: reference(ResourceKind::User, user.map(|it| &it.name)),
                 roles: roles.into_iter().map(|it| write_role(it).into()).collect(),
-                ca_certificate: self.cluster.keys().map(|it| it.authority.certificate_pem()).unwrap_or_default(),
+                ca_certificate: self.cluster.keys().map(|it| it.authorities().user_pem()).unwrap_or_default(),
             }))
         }
 
@@ -57,17 +61,24 @@ standard_service! {
             let (permit, certified) = head.permit().zip(caller.certified()).ok_or_else(no_user)?;
             drop(self.read(&head, false).await?);
             let user = self.cluster.permits(permit).map_err(status::of_call)?;
-            self.certify(&user, &certified.certificate.key).map(Response::new)
+            self.certify(&user, &certified.certificate.key).map(|(_, message)| Response::new(message))
         }
     }
 }
 
 impl Api {
-    fn certify(&self, user: &Name, key: &PublicKey) -> Result<v1::Certificate, Status> {
+    fn certify(&self, user: &Name, key: &PublicKey) -> Result<(Certificate, v1::Certificate), Status> {
         let keys = self.cluster.keys().map_err(status::of_call)?;
-        let issued = keys.issue(Kind::User, user, key).map_err(|error| status::internal(error.to_string()))?;
-        let (ca_certificate, expire_time) =
-            (keys.authority.certificate_pem(), Some(timestamp(issued.not_after * 1_000)));
-        Ok(v1::Certificate { certificate: issued.pem(), ca_certificate, expire_time })
+        let authorities = keys.authorities();
+        // It could give a user who has followed the rotation a certificate of the old CA again.
+        if self.cluster.lags_behind_rotation(&authorities) {
+            return Err(Status::unavailable("this director is taking a step in the rotation of the CA; try again"));
+        }
+        let issued =
+            keys.issue(&authorities, Kind::User, user, key).map_err(|error| status::internal(error.to_string()))?;
+        let expire_time = Some(timestamp(issued.not_after * 1_000));
+        let message =
+            v1::Certificate { certificate: issued.pem(), ca_certificate: authorities.user_pem(), expire_time };
+        Ok((issued, message))
     }
 }

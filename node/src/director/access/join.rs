@@ -31,12 +31,13 @@ impl Cluster {
     pub fn make_token(&self, keys: &Keys, kind: Kind, name: &Name, maker: Option<Permit>) -> (String, Seconds) {
         let core = self.core();
         let members = core.members.all();
+        let authorities = keys.authorities();
         let asked = members.iter().filter(|(it, _)| kind == Kind::Server || **it == core.own);
         let token = Token {
             principal: keys.principal(kind, name),
             id: rand::random(),
             ends: now() + TOKEN_LIFETIME.as_secs(),
-            authority: keys.authority.fingerprint(),
+            authority: authorities.presenting().fingerprint(),
             verbs: [core.config.rail.a, core.config.rail.b].map(|it| it == Transport::Verbs),
             protects_frames: core.config.rails.protect == Protect::Frames,
             aes_gcm: core.config.rails.cipher == CipherSetting::AesGcm,
@@ -47,7 +48,7 @@ impl Cluster {
             unspent.retain(|_, (ends, _)| *ends >= now());
             unspent.insert(token.id, (token.ends, maker));
         }
-        (token.sign(&keys.authority, scope(keys, kind)), token.ends)
+        (token.sign(authorities.presenting(), scope(keys, kind)), token.ends)
     }
 }
 
@@ -57,8 +58,10 @@ fn scope(keys: &Keys, kind: Kind) -> &[u8] {
 
 impl JoinEndpoint {
     async fn redeem(&self, keys: &Keys, request: JoinRequest) -> Result<JoinResponse, Status> {
-        let checked = Token::read(&request.token)
-            .and_then(|it| Token::verify(&request.token, &keys.authority, scope(keys, it.principal.kind), now()));
+        let authorities = keys.authorities();
+        let checked = Token::read(&request.token).and_then(|it| {
+            Token::verify(&request.token, authorities.presenting(), scope(keys, it.principal.kind), now())
+        });
         let token = checked.map_err(|error| Status::unauthenticated(error.to_string()))?;
         let (kind, name) = (token.principal.kind, &token.principal.name);
         match kind {
@@ -80,12 +83,10 @@ impl JoinEndpoint {
             CallError::Rejected(_) => Status::permission_denied(error.to_string()),
             _ => Status::unavailable(error.to_string()),
         })?;
-        let certificate = keys.issue(Kind::Server, name, &key).map_err(|error| Status::internal(error.to_string()))?;
-        Ok(JoinResponse {
-            authority: keys.authority.certificate_pem(),
-            certificate: certificate.pem(),
-            ..Default::default()
-        })
+        let authorities = keys.authorities();
+        let certificate =
+            keys.issue(&authorities, Kind::Server, name, &key).map_err(|error| Status::internal(error.to_string()))?;
+        Ok(JoinResponse { authority: authorities.server_pem(), certificate: certificate.pem(), ..Default::default() })
     }
 
     async fn admit_director(&self, keys: &Keys, token: &Token, entry: &str) -> Result<JoinResponse, Status> {
@@ -105,7 +106,11 @@ impl JoinEndpoint {
             keys.unspent_tokens.lock().insert(token.id, (ends, maker));
             Status::permission_denied(format!("cannot register the director: {error}"))
         })?;
-        Ok(JoinResponse { authority: keys.authority.secret_pem(), certificate: String::new(), directors })
+        Ok(JoinResponse {
+            authority: keys.authorities().presenting().secret_pem(),
+            certificate: String::new(),
+            directors,
+        })
     }
 
     /// Adds the director, unless it is registered and has never run. Returns the entries of all directors.

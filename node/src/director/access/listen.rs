@@ -6,6 +6,7 @@ use std::os::unix::fs::{FileTypeExt, PermissionsExt};
 use std::path::Path;
 use std::pin::Pin;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::task::{Context, Poll, ready};
 use std::time::{Duration, Instant};
 
@@ -14,7 +15,7 @@ use tokio::net::{TcpListener, TcpStream, UnixListener};
 use tokio::sync::mpsc;
 use tokio_rustls::TlsAcceptor;
 use tonic::transport::server::Connected;
-use twinrail_security::{Stream, now, presented};
+use twinrail_security::{Kind, Stream, now, presented};
 
 use super::caller::{Caller, Certified, Proof};
 use super::security::{Refusal, Security};
@@ -33,6 +34,22 @@ pub struct Accepted {
     stream: Box<dyn Stream>,
     caller: Caller,
     security: Security,
+    /// The number of retired CAs when the caller's certificate was last checked against the trusted ones.
+    checked_at: u64,
+}
+
+impl Accepted {
+    /// Only its CA vouches for a director, so its connection ends with that CA. Servers and users are known by their keys.
+    fn check_issuer(&mut self) -> io::Result<()> {
+        let Some((keys, caller)) = self.security.keys.as_ref().zip(self.caller.certified()) else { return Ok(()) };
+        let retired = keys.retired.load(Ordering::Acquire);
+        let is_due = retired != self.checked_at && caller.certificate.principal.kind == Kind::Director;
+        if is_due && !keys.authorities().has_issued(&caller.certificate) {
+            return Err(io::Error::new(ErrorKind::ConnectionAborted, "the caller's CA was retired"));
+        }
+        self.checked_at = retired;
+        Ok(())
+    }
 }
 
 /// Hands the connections of any number of listeners to one server.
@@ -112,7 +129,7 @@ impl Acceptor {
     }
 
     async fn hand_over(&self, stream: Box<dyn Stream>, caller: Caller) {
-        _ = self.accepted.send(Ok(Accepted { stream, caller, security: self.security.clone() })).await;
+        _ = self.accepted.send(Ok(Accepted { stream, caller, security: self.security.clone(), checked_at: 0 })).await;
     }
 
     async fn rest(&self, error: &io::Error) {
@@ -145,6 +162,7 @@ impl Connected for Accepted {
 
 impl AsyncRead for Accepted {
     fn poll_read(mut self: Pin<&mut Self>, cx: &mut Context<'_>, room: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
+        self.check_issuer()?;
         let read = ready!(Pin::new(&mut self.stream).poll_read(cx, room));
         if read.as_ref().is_err_and(|it| it.kind() == ErrorKind::InvalidData) {
             self.security.count(Refusal::Record);

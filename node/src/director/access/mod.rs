@@ -12,5 +12,6 @@ pub mod listen;
 pub mod login;
 pub mod permit;
 pub mod probe;
+pub mod rotation;
 pub mod security;
 pub mod start;

@@ -7,12 +7,12 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use twinrail_datapath::auth::{Keyring, RailKey};
-use twinrail_proto::domain::{KeyId, Name, RailAddresses};
+use twinrail_datapath::auth::{Keyring, RailKey, RailKeys};
+use twinrail_proto::domain::{KeyId, Name, RailAddresses, Revision};
 use twinrail_proto::grpc::v1;
 use twinrail_security::{
-    Authority, Certificate, Connector, DirectorCertificate, Kind, Principal, PublicKey, Seconds, SecurityError, Trust,
-    now,
+    Authorities, Authority, Certificate, Connector, DirectorCertificate, Kind, Principal, PublicKey, Seconds,
+    SecurityError, Trust, now,
 };
 
 use super::login::Logins;
@@ -31,7 +31,6 @@ pub struct Security {
 }
 
 pub struct Keys {
-    pub authority: Arc<Authority>,
     pub own: Arc<DirectorCertificate>,
     connector: Connector,
     cluster: String,
@@ -43,6 +42,12 @@ pub struct Keys {
     pub logins: Logins,
     /// Whose keys the keyring has; a director has no key id.
     peers: Mutex<Vec<(RailAddresses, Option<KeyId>)>>,
+    /// Held while the CAs and their files are changed.
+    pub(super) rotating: tokio::sync::Mutex<()>,
+    /// The last revision, as servers are told it, at which the CAs agreed with the state.
+    pub in_step_at: Mutex<Revision>,
+    /// The number of CAs that this process has retired.
+    pub(super) retired: AtomicU64,
 }
 
 /// Why a caller was refused.
@@ -66,17 +71,27 @@ impl Security {
         Self { mode, keyring: Keyring::default(), keys: None, refusals: Arc::default() }
     }
 
-    pub fn with(config: &DirectorConfig, authority: Authority) -> Result<Self, SecurityError> {
-        let (authority, mode, settings) =
-            (Arc::new(authority), config.mode(), config.security.clone().unwrap_or_default());
+    pub fn with(config: &DirectorConfig, authorities: Authorities) -> Result<Self, SecurityError> {
+        let mode = config.mode();
+        let settings = config.security.clone().unwrap_or_default();
         let (cluster, lifetime) = (config.cluster.clone(), settings.certificate_lifetime);
         let principal = Principal { cluster: cluster.clone(), kind: Kind::Director, name: config.name.clone() };
         let hosts = hosts(config).chain(settings.names).collect();
-        let own = Arc::new(DirectorCertificate::new(authority.clone(), principal, hosts, lifetime)?);
+        let own = Arc::new(DirectorCertificate::new(authorities, principal, hosts, lifetime)?);
         let connector = Connector::new(Trust::Director(own.clone()))?.falling_back(mode == Mode::AcceptsOpen);
-        let (token_scope, unspent_tokens, peers) = (rand::random(), Mutex::default(), Mutex::default());
-        let logins = Logins::default();
-        let keys = Keys { authority, own, connector, cluster, lifetime, token_scope, unspent_tokens, logins, peers };
+        let keys = Keys {
+            own,
+            connector,
+            cluster,
+            lifetime,
+            token_scope: rand::random(),
+            unspent_tokens: Mutex::default(),
+            logins: Logins::default(),
+            peers: Mutex::default(),
+            rotating: Default::default(),
+            in_step_at: Mutex::default(),
+            retired: AtomicU64::new(0),
+        };
         let keyring = Keyring::new(mode.policy(&config.rails));
         Ok(Self { keyring, keys: Some(Arc::new(keys)), ..Self::open(mode) })
     }
@@ -91,9 +106,22 @@ impl Security {
         let Some(keys) = &self.keys else { return };
         let (peers, mut known) = (peers.collect::<Vec<_>>(), keys.peers.lock());
         if *known != peers {
-            self.keyring.set(own, peers.iter().map(|&(rails, key)| (rails, keys.rail_key(key))));
             *known = peers;
+            self.derive_rail_keys(keys, own, &known);
         }
+    }
+
+    /// Uses these CAs for TLS and on the rails.
+    pub(super) fn set_authorities(&self, own: RailAddresses, authorities: Authorities) -> Result<(), SecurityError> {
+        let Some(keys) = &self.keys else { return Ok(()) };
+        keys.own.set_authorities(authorities)?;
+        self.derive_rail_keys(keys, own, &keys.peers.lock());
+        Ok(())
+    }
+
+    fn derive_rail_keys(&self, keys: &Keys, own: RailAddresses, peers: &[(RailAddresses, Option<KeyId>)]) {
+        let authorities = keys.authorities();
+        self.keyring.set(own, peers.iter().map(|&(rails, key)| (rails, keys.rail_keys(&authorities, key))));
     }
 
     pub fn count(&self, refusal: Refusal) {
@@ -115,17 +143,30 @@ impl Security {
 }
 
 impl Keys {
+    pub fn authorities(&self) -> Arc<Authorities> {
+        self.own.authorities()
+    }
+
     pub fn principal(&self, kind: Kind, name: &Name) -> Principal {
         Principal { cluster: self.cluster.clone(), kind, name: name.clone() }
     }
 
-    pub fn issue(&self, kind: Kind, name: &Name, key: &PublicKey) -> Result<Certificate, SecurityError> {
-        self.authority.issue(&self.principal(kind, name), key, &[], now(), self.lifetime)
+    /// The caller passes the CAs, so that what it sends along with the certificate is of the same step.
+    pub fn issue(
+        &self,
+        authorities: &Authorities,
+        kind: Kind,
+        name: &Name,
+        key: &PublicKey,
+    ) -> Result<Certificate, SecurityError> {
+        authorities.issuing().issue(&self.principal(kind, name), key, &[], now(), self.lifetime)
     }
 
     /// Of the server with this key, with every director: so a failover needs no new one. None: among the directors.
-    pub fn rail_key(&self, server: Option<KeyId>) -> RailKey {
-        RailKey(self.authority.derive(&[b"rails", self.cluster.as_bytes(), server.as_ref().map_or(&[], |it| &it.0)]))
+    pub fn rail_keys(&self, authorities: &Authorities, server: Option<KeyId>) -> RailKeys {
+        let parts: [&[u8]; 3] = [b"rails", self.cluster.as_bytes(), server.as_ref().map_or(&[][..], |it| &it.0)];
+        let derive = |authority: &Arc<Authority>| RailKey(authority.derive(&parts));
+        RailKeys { signing: derive(authorities.presenting()), other: authorities.other().map(derive) }
     }
 }
 

@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use twinrail_security::{Authority, SecurityError, now};
+use twinrail_security::{Authorities, Authority, SecurityError, now};
 
 use super::probe::director_with_another_ca;
 use super::security::Security;
@@ -29,7 +29,7 @@ pub async fn wait_for_keys(config: &DirectorConfig, is_new: bool) -> Result<Secu
             Err(KeysError::Missing(_)) if is_new && is_first && !config.join && has_ca.is_none() => {
                 has_ca = director_with_another_ca(config, None).await;
                 // `director join` may have run during the probe.
-                if has_ca.is_none() && Authority::read(&config.security_dir())?.is_none() {
+                if has_ca.is_none() && Authorities::read(&config.security_dir())?.is_none() {
                     Authority::create(&config.cluster, &config.security_dir())?;
                     tracing::info!(
                         "created a CA, because no reachable director has one. In a new cluster, run `twinrail token \
@@ -62,7 +62,7 @@ pub fn read_keys(config: &DirectorConfig) -> Result<Security, KeysError> {
         return Ok(Security::open(config.mode()));
     }
     let folder = config.security_dir();
-    let Some(authority) = Authority::read(&folder)? else {
+    let Some(authorities) = Authorities::read(&folder)? else {
         return Err(KeysError::Missing(format!(
             "{} does not have the cluster's CA. Run `twinrail token create --director {}` on a director that has it, and `twinrail director \
              join --config FILE` here. Only if an open cluster is being secured and no director has a CA yet: `twinrail director \
@@ -71,8 +71,8 @@ pub fn read_keys(config: &DirectorConfig) -> Result<Security, KeysError> {
             config.name
         )));
     };
-    if let Some(flaw) = authority.flaw(now()) {
+    if let Some(flaw) = authorities.newest().flaw(now()) {
         tracing::warn!("grpcurl and other standard clients will refuse the cluster's CA: {flaw}");
     }
-    Ok(Security::with(config, authority)?)
+    Ok(Security::with(config, authorities)?)
 }

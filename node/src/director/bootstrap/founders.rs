@@ -50,7 +50,8 @@ pub(crate) async fn found_with_all(core: &SharedCore) -> Result<(), RaftSetupErr
             continue;
         }
         if let Some(keys) = core.security.keys.as_ref().filter(|_| probed.elapsed() >= PROBE_CA_EVERY) {
-            other_ca = director_with_another_ca(&core.config, Some(keys.authority.fingerprint())).await;
+            other_ca =
+                director_with_another_ca(&core.config, Some(keys.authorities().presenting().fingerprint())).await;
             probed = Instant::now();
             continue;
         }

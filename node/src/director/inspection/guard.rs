@@ -150,6 +150,9 @@ fn can_disrupt(operation: &Operation) -> bool {
         CreateDirector(_) | CreateServer(_) | CreateUser(_) | CreateLan(_) | CreateSan(_) | CreatePool(_) => false,
         CreateQosPolicy(_) | CreateTemplate(_) | CreateProfile { .. } | CreateVnic { .. } | CreateVhba { .. } => false,
         BindProfile { .. } => false,
+        CreateAccessList(_) => false,
+        // Dropping traffic is what the operator asks for.
+        UpdateAccessList { .. } => false,
         // The state rejects these while the resource is in use.
         DeleteDirector { .. } | DeleteServer { .. } | DeleteProfile { .. } | Delete { .. } => false,
         // A drain has its own check, `check_drain`.
@@ -160,7 +163,7 @@ fn can_disrupt(operation: &Operation) -> bool {
         Finalize { .. } | SetTiming { .. } | TransferLeadership { .. } | Rename { .. } | RenameAdapter { .. } => false,
         UpdatePool { .. } | UpdateQosPolicy { .. } | EnforceQosPolicies => false,
         UpdateUser { .. } | SetUserKey { .. } | JoinServer { .. } | NoteToken { .. } | NoteRefusal { .. } => false,
-        RecordProblems(_) | AcknowledgeProblem { .. } | ChangeTask(_) => false,
+        RecordProblems(_) | AcknowledgeProblem { .. } | ChangeTask(_) | ChangeCa(_) => false,
         // Directors propose these themselves, or derive them from an operation that was checked.
         RepeatAnswer | TakeBack { .. } | Found { .. } | CorrectTime | Outrun { .. } | Rest { .. } => false,
         ClaimDirector { .. } | AttachServer { .. } | RecordLinkSpeeds(_) | Claim { .. } => false,

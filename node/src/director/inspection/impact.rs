@@ -316,6 +316,8 @@ fn vnic_change(before: &Vnic, after: &Vnic) -> Option<String> {
         (!keeps_vlans).then(|| format!("the VLAN setting changes to {}", new.vlan)),
         (new.mtu.get() < old.mtu.get()).then(|| format!("the MTU drops to {}", new.mtu.get())),
         (!keeps_macs).then(|| "allowed MACs are removed".to_owned()),
+        (old.restrictions != new.restrictions && !new.restrictions.is_empty())
+            .then(|| "its restrictions change".to_owned()),
         before.addresses.iter().find(|it| !after.addresses.contains(it)).map(|it| format!("address {it} is removed")),
         old.routes.iter().find(|it| !new.routes.contains(it)).map(|it| format!("route `{it}` is removed")),
     ];

@@ -15,11 +15,13 @@ use twinrail_proto::grpc::internal::v1::{
     CountDropsRequest, CountDropsResponse, InspectPortRequest, InspectPortResponse, InspectServerRequest,
     InspectServerResponse, Inspection, InspectionResult,
 };
+use twinrail_proto::grpc::v1::RestrictedFrames;
 
 use crate::agent::LONGEST_RETRY;
 use crate::clock;
 use crate::director::calls::cluster::Cluster;
 use crate::director::core::{Core, SharedCore};
+use crate::director::serving::filters::Filters;
 
 /// A server that has been silent for this long is considered off. An agent restarts in a fraction of it.
 const OFF_AFTER: Duration = Duration::from_secs(3);
@@ -60,7 +62,7 @@ impl Cluster {
         UplinkState::parse(&answer?.state)
     }
 
-    /// The frames of a vNIC that its home has dropped for a wrong MAC or VLAN. None: the home does not answer.
+    /// The frames of a vNIC that its home has dropped or matched with a rule. None: the home does not answer.
     pub(crate) async fn count_drops(&self, adapter: AdapterId, home: &Name) -> Option<CountDropsResponse> {
         if home == self.own() {
             return Some(self.core().count_drops(adapter));
@@ -114,7 +116,20 @@ impl Core {
     fn count_drops(&self, adapter: AdapterId) -> CountDropsResponse {
         let drops = self.frames.counters().adapters.remove(&adapter).unwrap_or_default().drops;
         let count = |cause| drops.get(&cause).copied().unwrap_or(0);
-        CountDropsResponse { wrong_mac: count(Cause::WrongMac), wrong_vlan: count(Cause::WrongVlan) }
+        let restricted = RestrictedFrames {
+            wrong_address: count(Cause::WrongAddress),
+            router_message: count(Cause::RouterMessage),
+            not_a_peer: count(Cause::NotAPeer),
+            access_list: count(Cause::AccessList),
+            unparsable: count(Cause::Unparsable),
+        };
+        let write = |(filter, matches)| Filters::new(&self.state.read()).write_matches(adapter, &filter, matches);
+        CountDropsResponse {
+            wrong_mac: count(Cause::WrongMac),
+            wrong_vlan: count(Cause::WrongVlan),
+            restricted: Some(restricted).filter(|frames| *frames != RestrictedFrames::default()),
+            rule_matches: self.frames.rule_matches(adapter).map(write).unwrap_or_default(),
+        }
     }
 }
 

@@ -156,7 +156,7 @@ fn security(core: &Core, families: &mut Families<'_>) -> fmt::Result {
     families.gauges("insecure", "1 if this director accepts unauthenticated requests, by reason", open)?;
     let own = security.keys.iter().flat_map(|keys| {
         let own = keys.own.certificate().map(|it| (format!("directors/{}", core.own), it.not_after));
-        own.into_iter().chain([("ca".to_owned(), keys.authority.not_after)])
+        own.into_iter().chain([("ca".to_owned(), keys.authorities().presenting().not_after)])
     });
     let servers = core.agents.certificates().into_iter().map(|(server, ends)| (format!("servers/{server}"), ends));
     let left = own.chain(servers).map(|(holder, ends)| (vec![("holder", holder)], ends as f64 - now() as f64));

@@ -33,7 +33,7 @@ pub fn observe(cluster: &Cluster, answers: BTreeMap<Name, Answer>) -> Observed {
         no_quorum: no_quorum(core, &status),
         losses_tolerated: status.losses_tolerated(),
         open_access: status.directors.iter().filter_map(open_access).min(),
-        cluster: Vec::from_iter(expiring_ca(core)),
+        cluster: expiring_ca(core).into_iter().chain(unfinished_ca_rotation(core)).collect(),
         homeless: homeless(cluster),
         ..Observed::default()
     };
@@ -84,8 +84,23 @@ fn open_access(director: &DirectorStatus) -> Option<Severity> {
     }
 }
 
+fn unfinished_ca_rotation(core: &Core) -> Option<Cause> {
+    const MOST_NAMED: usize = 5;
+    let state = core.state.read();
+    state.ca_rotation()?;
+    let awaited: Vec<String> = state.awaited_by_ca_rotation().iter().map(|(name, _)| name.to_string()).collect();
+    let waits = match awaited.len() {
+        0 => String::new(),
+        1..=MOST_NAMED => format!(", and waits for {}", awaited.join(", ")),
+        count => format!(", and waits for {} and {} more", awaited[..MOST_NAMED].join(", "), count - MOST_NAMED),
+    };
+    Some(Cause::new(Reason::CaRotationUnfinished, format!("the rotation of the CA is not complete{waits}")))
+}
+
 fn expiring_ca(core: &Core) -> Option<Cause> {
-    let days = core.security.keys.as_ref()?.authority.not_after.saturating_sub(twinrail_security::now()) / 86_400;
+    let days =
+        core.security.keys.as_ref()?.authorities().presenting().not_after.saturating_sub(twinrail_security::now())
+            / 86_400;
     (days < CA_WARNING_DAYS)
         .then(|| Cause::new(Reason::CaExpires, format!("the CA's certificate has {days} days left")))
 }

@@ -123,7 +123,7 @@ pub fn back_up(
              it private"
         );
         if let Some((Place { path, passphrase }, keys)) = ca {
-            let (name, encrypted) = (path.display().to_string(), keys.authority.encrypt(&passphrase));
+            let (name, encrypted) = (path.display().to_string(), keys.authorities().encrypt(&passphrase));
             let written =
                 if is_stream(&path) { write_stream(&path, &encrypted) } else { write_private(&path, &encrypted) };
             written.map_err(|source| TakeError::Write { file: name.clone(), source })?;

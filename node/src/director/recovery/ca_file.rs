@@ -5,7 +5,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use twinrail_cli::{CaFile, read_secret};
-use twinrail_security::{Authority, SecurityError};
+use twinrail_security::{Authorities, SecurityError};
 
 const PASSPHRASE_VARIABLE: &str = "TWINRAIL_PASSPHRASE_FILE";
 
@@ -47,10 +47,10 @@ impl Place {
         Ok(Self { path, passphrase })
     }
 
-    pub fn read(self) -> Result<Authority, CaFileError> {
+    pub fn read(self) -> Result<Authorities, CaFileError> {
         let Self { path, passphrase } = self;
         let file = std::fs::read(&path).map_err(|source| CaFileError::Read { path: path.clone(), source })?;
-        Authority::decrypt(&file, &passphrase).map_err(|source| CaFileError::Unusable { path, source })
+        Authorities::decrypt(&file, &passphrase).map_err(|source| CaFileError::Unusable { path, source })
     }
 }
 

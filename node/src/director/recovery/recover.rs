@@ -14,7 +14,7 @@ use twinrail_proto::domain::{Director, DirectorId, Name, api_address};
 use twinrail_proto::grpc::v1;
 use twinrail_proto::grpc::v1::director_service_client::DirectorServiceClient;
 use twinrail_raft_store::store::{Backup, BackupError, Identity, Known, StoreError, go_on_alone, known_directors};
-use twinrail_security::Authority;
+use twinrail_security::Authorities;
 
 use super::backup::is_stream;
 use super::ca_file::{CaFileError, Place};
@@ -144,6 +144,7 @@ pub fn restore(
         let known = Known { voters: all.iter().map(|it| it.id.0).collect(), all, with_grace };
         let beside = Some(file).filter(|it| !is_stream(it));
         let authority = config.mode().has_keys().then(|| Place::of(&ca, beside)?.read()).transpose()?;
+        let (authority, ca_note) = authority.map(|it| newer_of(&config, it)).unzip();
         let security = security_with(&config, authority)?;
         let running = refuse_where_enough_are_left(&config, &security.dial(), &known, 0).await?;
         if !running.is_empty() {
@@ -161,7 +162,7 @@ pub fn restore(
             return Ok(Report::new(would(&config, &what), fields));
         }
         if let Some(keys) = &security.keys {
-            keys.authority.write(&config.security_dir()).map_err(KeysError::from)?;
+            keys.authorities().write(&config.security_dir()).map_err(KeysError::from)?;
         }
         let restored = backup.restore(&config.data_dir, &identity, unix_millis()).map_err(unusable)?;
         let resting: Vec<String> =
@@ -171,10 +172,11 @@ pub fn restore(
         let text = format!(
             "restored director {} at revision {} as the only voter. {NEXT} with an empty data_dir; they join \
              automatically. Changes made after the backup are lost. MACs and WWNs that may have been assigned since \
-             are quarantined for a day: {}. If more than that were assigned, the rest may be assigned twice.{}",
+             are quarantined for a day: {}. If more than that were assigned, the rest may be assigned twice.{}{}",
             config.name,
             restored.revision.0,
             if resting.is_empty() { "there are no pools".to_owned() } else { resting.join(", ") },
+            ca_note.unwrap_or_default(),
             notes(&config, &known.all)
         );
         Ok(Report::new(text, fields))
@@ -219,7 +221,20 @@ fn notes(config: &DirectorConfig, known: &[Director]) -> String {
     notes
 }
 
-fn security_with(config: &DirectorConfig, authority: Option<Authority>) -> Result<Security, KeysError> {
+/// A backup from before a rotation must not bring back the old CA, which the servers no longer trust. Also returns a note.
+fn newer_of(config: &DirectorConfig, of_backup: Authorities) -> (Authorities, &'static str) {
+    let folder = config.security_dir();
+    let present = Authorities::read(&folder).ok().flatten().filter(|it| it.has_used(of_backup.newest(), &folder));
+    match present {
+        Some(present) if present.newest().fingerprint() != of_backup.newest().fingerprint() => {
+            (present, "\nThe CA was replaced after this backup, so the director keeps its present one.")
+        }
+        Some(present) => (present, ""),
+        None => (of_backup, ""),
+    }
+}
+
+fn security_with(config: &DirectorConfig, authority: Option<Authorities>) -> Result<Security, KeysError> {
     Ok(authority.map_or(Ok(Security::open(config.mode())), |it| Security::with(config, it))?)
 }
 

@@ -25,7 +25,7 @@ use super::disk_claims::follow_claims;
 use super::held::{REGISTER_TIMEOUT, lay_to_rest};
 use super::live_moves::notify_targets;
 use super::recovery::observations;
-use super::renewal::Renewal;
+use super::renewal::{Renewal, has_same_keys};
 use super::reported::settle_bindings;
 use crate::clock;
 use crate::director::access::caller::{Caller, Certified};
@@ -58,6 +58,17 @@ impl AgentEndpoint {
             Err(dates) => format!(
                 "{dates}; the server's key is not registered in this cluster. If the clocks are correct, join again"
             ),
+            // The connection may be older than the retirement of its CA.
+            Ok(())
+                if self
+                    .core
+                    .security
+                    .keys
+                    .as_ref()
+                    .is_some_and(|it| !it.authorities().has_issued(&caller.certificate)) =>
+            {
+                "the certificate is from a CA that was retired; join again".to_owned()
+            }
             Ok(()) => return Ok(()),
         };
         self.core.security.count(Refusal::Denied);
@@ -231,7 +242,7 @@ async fn push(
         }
         let mut message = super::assignment::assignment(&core, &server);
         if let Some(renewal) = &mut renewal {
-            renewal.add_to(&mut message);
+            renewal.add_to(&mut message, core.state.read().ca_rotation());
             core.agents.on_certificate(&server, session, renewal.certificate_ends());
         }
         let same = last.as_ref().is_some_and(|last| {
@@ -240,8 +251,9 @@ async fn push(
                 && last.timing == message.timing
                 && last.qos == message.qos
                 && last.lacks_quorum_lease == message.lacks_quorum_lease
+                && has_same_keys(last, &message)
         });
-        if !(same && message.certificate.is_empty()) && sender.send(Ok(message.clone())).await.is_err() {
+        if !same && sender.send(Ok(message.clone())).await.is_err() {
             return;
         }
         last = Some(message);

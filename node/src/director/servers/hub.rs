@@ -9,12 +9,12 @@ use tokio::sync::{Notify, mpsc, oneshot};
 use tonic::Status;
 use twinrail_control::ServerPath;
 use twinrail_failover::spares::{Defined, Offer};
-use twinrail_proto::domain::{AdapterId, Epoch, Name, Prepared, Revision};
+use twinrail_proto::domain::{AdapterId, CaStep, Epoch, Name, Prepared, Revision};
 use twinrail_proto::grpc::internal::v1::device_report::Device;
 use twinrail_proto::grpc::internal::v1::inspect_server_response::Contact;
 use twinrail_proto::grpc::internal::v1::{
-    ApplicationReport, DefinedApplication, DeviceReport, DirectorMessage, Inspection, InspectionResult, Lun,
-    PathReport, PreparedReport, QosReport, VhbaPath,
+    ApplicationReport, CaProgress, DefinedApplication, DeviceReport, DirectorMessage, Inspection, InspectionResult,
+    Lun, PathReport, PreparedReport, QosReport, VhbaPath,
 };
 use twinrail_proto::grpc::v1::{Carrier, Problem, Reason};
 use twinrail_security::Seconds;
@@ -57,6 +57,13 @@ struct Attached {
     awaited: BTreeMap<u64, oneshot::Sender<InspectionResult>>,
     /// None: the agent has no certificate.
     certificate_ends: Option<Seconds>,
+    ca_progress: Option<CaProgress>,
+}
+
+impl Attached {
+    fn ca_step(&self, fingerprint: &str) -> Option<CaStep> {
+        CaStep::from_number(self.ca_progress.as_ref().filter(|progress| progress.fingerprint == fingerprint)?.step)
+    }
 }
 
 /// A vHBA as its server's agent has it.
@@ -142,6 +149,20 @@ impl AgentHub {
 
     pub(super) fn on_certificate(&self, server: &Name, session: u64, ends: Seconds) {
         self.update(server, session, |agent| agent.certificate_ends = Some(ends));
+    }
+
+    /// The step that the server has completed in the rotation to this CA.
+    pub fn ca_step(&self, server: &Name, fingerprint: &str) -> Option<CaStep> {
+        self.agents.lock().get(server)?.ca_step(fingerprint)
+    }
+
+    /// Sends their assignments to the agents that have not completed this step, if those have changed.
+    pub fn wake_lagging(&self, fingerprint: &str, step: CaStep) {
+        let agents = self.agents.lock();
+        agents
+            .values()
+            .filter(|agent| agent.ca_step(fingerprint) < Some(step))
+            .for_each(|agent| agent.wake.notify_one());
     }
 
     /// The highest revision and epoch that servers have followed, among those that refuse their assignments as too old.
@@ -257,6 +278,7 @@ impl AgentHub {
             }
             agent.offer.own_devices = report.own_devices.iter().filter_map(|name| name.parse().ok()).collect();
             agent.prepared = report.prepared;
+            agent.ca_progress = report.ca_progress;
             agent.rail_mbps = report.rail_mbps.filter(|it| *it > 0);
             agent.problems = match report.problems.is_empty() {
                 true => report.rails.into_iter().map(|text| problem(Reason::Unknown, text)).collect(),

@@ -2,8 +2,8 @@
 //! that carries nothing and records the calls.
 
 use twinrail_datapath::{
-    Counters, DatapathKind, DirectorDatapath, DirectorTable, Grant, PathState, PublishReport, QosClass, QosStatus,
-    Tempo,
+    Counters, DatapathKind, DirectorDatapath, DirectorTable, Filter, Grant, PathState, PublishReport, QosClass,
+    QosStatus, RuleMatches, Tempo,
 };
 use twinrail_proto::domain::{AdapterId, UplinkState};
 
@@ -27,6 +27,11 @@ pub trait FramePath: Send + Sync + 'static {
     fn paths(&self) -> Vec<PathState>;
 
     fn counters(&self) -> Counters;
+
+    /// The vNIC's filter, if it has one, and what its rules have matched.
+    fn rule_matches(&self, _adapter: AdapterId) -> Option<(Filter, RuleMatches)> {
+        None
+    }
 
     fn datapath_kind(&self) -> DatapathKind;
 
@@ -73,6 +78,10 @@ impl FramePath for DirectorDatapath {
 
     fn counters(&self) -> Counters {
         Self::counters(self)
+    }
+
+    fn rule_matches(&self, adapter: AdapterId) -> Option<(Filter, RuleMatches)> {
+        Self::rule_matches(self, adapter)
     }
 
     fn datapath_kind(&self) -> DatapathKind {

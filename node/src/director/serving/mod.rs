@@ -7,6 +7,7 @@
 //!   timing    gives the cluster's timing to the datapath
 //! ```
 
+pub mod filters;
 pub mod frame_path;
 pub mod grace;
 pub mod lease;

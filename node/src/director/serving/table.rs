@@ -6,6 +6,7 @@ use twinrail_datapath::{AdapterQos, Carry, DirectorAdapter, DirectorTable, LanPo
 use twinrail_proto::domain::{Adapter, AdapterId, AdapterKind, AdminState, Name, Profile, TrafficState, Vnic};
 use twinrail_raft_store::state::{Link, State};
 
+use super::filters::Filters;
 use crate::director::raft::members::Members;
 
 /// The forwarding table of the director `own`. `stands_by`: it has the vNICs of which it is a successor too.
@@ -19,7 +20,9 @@ pub fn director_table(state: &State, members: &Members, own: &Name, stands_by: b
     let is_on = |lan: &Name| state.lans().get(lan).is_some_and(|it| it.value.uplinks.contains_key(own));
     let stands_by =
         |it: &Vnic| stands_by && (it.home.successors.contains(own) || is_drained && is_on(&it.settings.lan));
-    let adapters: Vec<_> = state.profiles().values().flat_map(|it| adapters(&it.value, own, &stands_by)).collect();
+    let filters = Filters::new(state);
+    let adapters: Vec<_> =
+        state.profiles().values().flat_map(|it| adapters(&it.value, own, &stands_by, &filters)).collect();
     DirectorTable {
         directors: directors.map(|(name, member)| Peer { name: name.clone(), rails: member.rails }).collect(),
         servers: servers.map(|(name, rails)| Peer { name: name.clone(), rails }).collect(),
@@ -56,6 +59,7 @@ fn adapters<'a>(
     profile: &'a Profile,
     own: &'a Name,
     stands_by: &'a impl Fn(&Vnic) -> bool,
+    filters: &'a Filters<'_>,
 ) -> impl Iterator<Item = DirectorAdapter> + 'a {
     let bound = match profile.traffic_state() {
         TrafficState::Carry(server) => Some((server, Carry::Carry)),
@@ -74,6 +78,7 @@ fn adapters<'a>(
             allowed_macs: it.settings.allowed_macs.clone(),
             lan: it.settings.lan.clone(),
             vlan: it.settings.vlan.clone(),
+            filter: filters.of(it),
             server: server.clone(),
             state,
         })

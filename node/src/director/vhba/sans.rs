@@ -279,7 +279,13 @@ mod tests {
         let disks = [("root".parse().unwrap(), SanDisk { octets: 1 << 20, block_length: 512 })].into();
         let files = SanFiles { disks, masks: BTreeMap::new() };
         let kind = SanKind::Files { director: "d1".parse().unwrap(), folder: folder.to_owned(), files };
-        San { name: "store".parse().unwrap(), fence: SanFence::default(), kind, description: Default::default() }
+        San {
+            name: "store".parse().unwrap(),
+            fence: SanFence::default(),
+            kind,
+            allowed_wwn_pools: Default::default(),
+            description: Default::default(),
+        }
     }
 
     fn files_of(san: &mut San) -> &mut SanFiles {

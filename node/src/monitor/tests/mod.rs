@@ -53,7 +53,13 @@ fn cluster_at(Vocabulary(level): Vocabulary) -> State {
         apply(&mut state, Operation::AttachServer { name: name(server), machine_id, rails: rails(host), key: None });
     }
     let uplinks = DIRECTORS.map(|director| (name(director), "lan0".to_owned())).into();
-    let lan = Lan { name: name("prod"), uplinks, port_mbps: None, description: Description::default() };
+    let lan = Lan {
+        name: name("prod"),
+        uplinks,
+        port_mbps: None,
+        limits: Default::default(),
+        description: Description::default(),
+    };
     apply(&mut state, Operation::CreateLan(lan));
     let port: SanPort = "iscsi://192.0.2.7/iqn.2026-11.net.example:array".parse().unwrap();
     let uplinks = DIRECTORS.map(|director| (name(director), port.clone())).into();

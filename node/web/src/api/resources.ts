@@ -1,6 +1,8 @@
 // The collections of the API, keyed by the first segment of their resource names.
 
 import type { DescMethodUnary } from "@bufbuild/protobuf";
+import { Code, ConnectError } from "@connectrpc/connect";
+import { type AccessList, AccessListService } from "@v1/access_list";
 import { type Director, DirectorService } from "@v1/director";
 import { type Failover, FailoverService } from "@v1/failover";
 import { type Lan, LanService } from "@v1/lan";
@@ -19,6 +21,7 @@ export interface Resources {
   sans: San;
   pools: Pool;
   qosPolicies: QosPolicy;
+  accessLists: AccessList;
   templates: Template;
   users: User;
   servers: Server;
@@ -35,6 +38,7 @@ const LISTS: Record<Collection, DescMethodUnary> = {
   sans: SanService.method.listSans,
   pools: PoolService.method.listPools,
   qosPolicies: QosPolicyService.method.listQosPolicies,
+  accessLists: AccessListService.method.listAccessLists,
   templates: TemplateService.method.listTemplates,
   users: UserService.method.listUsers,
   servers: ServerService.method.listServers,
@@ -62,4 +66,9 @@ export async function list(collection: Collection, pageSize: number, pageToken: 
 
 export function collectionOf(name: string): Collection {
   return name.slice(0, name.indexOf("/")) as Collection;
+}
+
+/** A director of 0.3 has no access lists. */
+export function isUnknownCollection(error: unknown): boolean {
+  return ConnectError.from(error).code === Code.Unimplemented;
 }

@@ -1,6 +1,7 @@
 // The kinds of resources that can be edited, and their standard changes: create, edit, rename and delete.
 
 import { type DescMessage, type DescMethodUnary, type DescService, type JsonObject, toJson } from "@bufbuild/protobuf";
+import { AccessListService } from "@v1/access_list";
 import { DirectorService } from "@v1/director";
 import { LanService } from "@v1/lan";
 import { PoolService } from "@v1/pool";
@@ -44,6 +45,12 @@ export const KINDS = {
     service: QosPolicyService,
     roles: [NETWORK_ADMIN, STORAGE_ADMIN],
     fields: () => settings.qosPolicy,
+  },
+  accessLists: {
+    noun: "access list",
+    service: AccessListService,
+    roles: [NETWORK_ADMIN],
+    fields: () => settings.accessList,
   },
   users: { noun: "user", service: UserService, roles: [], fields: () => settings.user },
 } satisfies Record<string, Kind>;

@@ -21,6 +21,7 @@ import {
   integers,
   keyValues,
   keywords,
+  lines,
   phrases,
   prefixLength,
   seconds,
@@ -96,6 +97,38 @@ function numbered(stem: string): (rows: Draft[]) => JsonObject {
 const qos = choice("qos_policy", "QoS policy", every("qosPolicies"));
 const railSpeed = text("rail_mbps", "Rail speed", { notation: bandwidth, placeholder: "Detected" });
 
+/** The restrictions that a vNIC and a LAN have in common. `parent` is the message that holds them. */
+function restrictions(parent: string): Field[] {
+  return [
+    flag(`${parent}.enforce_addresses`, "Enforce addresses", {
+      advanced,
+      hint: "A vNIC sends only from its own IP addresses, and not as a router or DHCP server.",
+    }),
+    choice(`${parent}.access_list`, "Access list", every("accessLists"), { advanced }),
+    text(`${parent}.peers`, "Peers", {
+      notation: addresses,
+      advanced,
+      wide,
+      placeholder: "Not isolated",
+      hint: "The only MACs with which a vNIC exchanges frames",
+    }),
+  ];
+}
+
+function allowedPools(key: string, label: string, kind: string): Field {
+  return { kind: "choices", key, label, options: pools(kind), advanced, hint: "If none is chosen, any is allowed." };
+}
+
+export const accessList: Field[] = [
+  text("rules", "Rules", {
+    notation: lines,
+    multiline: true,
+    wide,
+    placeholder: "allow in tcp from 10.0.0.0/8 port 443\nallow out tcp established",
+    hint: "One rule on each line. The first match decides, and other packets are dropped.",
+  }),
+];
+
 const vnicSettings: Field[] = [
   choice("lan", "LAN", every("lans"), { required }),
   text("vlan", "VLAN", { notation: vlan, placeholder: "native", hint: "An ID, or trunk 10, 20" }),
@@ -110,6 +143,13 @@ const vnicSettings: Field[] = [
     hint: "For example: default via 10.0.0.1, 10.9.0.0/24",
   }),
   text("allowed_macs", "Additional source MACs", { notation: addresses, advanced, wide, hint: "A list, or any" }),
+  ...restrictions("restrictions"),
+  text("restrictions.allowed_sources", "Allowed sources", {
+    notation: addresses,
+    advanced,
+    wide,
+    hint: "Further addresses or prefixes, if addresses are enforced",
+  }),
 ];
 
 const vhbaSettings: Field[] = [
@@ -227,6 +267,14 @@ export const lan: Field[] = [
     text("port", "Device", { required, Picker: DevicePicker }),
     "Each director's network device on this LAN, such as eno1",
   ),
+  text("limits.allowed_vlans", "Allowed VLANs", {
+    advanced,
+    placeholder: "Any",
+    hint: "For example: native, 10-20, 30",
+  }),
+  text("limits.allowed_prefixes", "Allowed IP prefixes", { notation: addresses, advanced, placeholder: "Any" }),
+  allowedPools("limits.allowed_mac_pools", "Allowed MAC pools", "mac"),
+  ...restrictions("limits"),
 ];
 
 function chap(prefix: string, label: string): Field[] {
@@ -254,6 +302,7 @@ export const san: Field[] = [
     ),
     flag("header_digest", "Header digest"),
     flag("data_digest", "Data digest"),
+    allowedPools("allowed_wwn_pools", "Allowed WWN pools", "wwn"),
     rows("vhba_chap", "CHAP for single vHBAs", "account", [text(MAP_KEY, "WWPN", { required }), ...chap("", "CHAP")]),
     rows("disks", "Disks of a file SAN", "disk", [
       name(MAP_KEY),

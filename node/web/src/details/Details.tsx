@@ -41,6 +41,7 @@ import { cell } from "../ui/Table";
 import { FailoverDetails } from "./FailoverDetails";
 import { DirectorDetails, reserved, ServerDetails } from "./machines";
 import { AdapterDetails, ProfileDetails, TemplateDetails } from "./profiles";
+import { limitFacts, Rules } from "./restrictions";
 
 type Operations = Record<string, (() => Change) | false | undefined>;
 
@@ -120,6 +121,13 @@ function describe(it?: Resource | Adapter): [JSX.Element, Operations?] {
       return view(<Plain resource={it} columns={POOL_COLUMNS} />);
     case "twinrail.v1.QosPolicy":
       return view(<Plain resource={it} columns={QOS_COLUMNS} />);
+    case "twinrail.v1.AccessList":
+      return view(
+        <>
+          <Rules list={it} />
+          <UsedBy name={it.name} />
+        </>,
+      );
     case "twinrail.v1.User":
       // Only a UI that serves a team uses TLS, and accepts the links of other users.
       return view(<Plain resource={it} columns={USER_COLUMNS} />, {
@@ -169,6 +177,7 @@ function NetworkDetails({ network }: { network: Lan | San }): JSX.Element {
       {"fence" in network && (
         <Facts of={{ "CHAP user": network.chap?.user ?? "none", Disks: Object.keys(network.disks).join(", ") }} />
       )}
+      <Facts of={limitFacts(network)} />
       <History resource={network.name} directors={network.uplinks.map((uplink) => uplink.director)} />
       {network.uplinks.map(({ director, port }) => (
         <Section key={director} title={`Uplink of ${short(director)}`}>

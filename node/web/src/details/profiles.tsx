@@ -21,6 +21,7 @@ import { type Adapter, all, get, isVnic, profileOf } from "../model/store";
 import { Badge, Callout, Facts, Home, Problems, Ref, Refs, Section } from "../ui/parts";
 import { Gauge } from "../ui/Rate";
 import { useLoad } from "../ui/useLoad";
+import { Drops, restrictionFacts } from "./restrictions";
 
 type FactList = Record<string, ComponentChildren>;
 
@@ -51,7 +52,8 @@ export function vlanText(vlan: Vnic["vlan"]): string {
   return vlan?.mode.case === "access" ? String(vlan.mode.value) : "native";
 }
 
-function vnicFacts({ lan, vlan, mtu, qosPolicy, routes, ipPools, allowedMacs }: Vnic | VnicTemplate): FactList {
+function vnicFacts(vnic: Vnic | VnicTemplate): FactList {
+  const { lan, vlan, mtu, qosPolicy, routes, ipPools, allowedMacs, restrictions } = vnic;
   return {
     LAN: ref(lan),
     VLAN: vlanText(vlan),
@@ -60,6 +62,7 @@ function vnicFacts({ lan, vlan, mtu, qosPolicy, routes, ipPools, allowedMacs }: 
     "IP pools": ipPools.length > 0 && <Refs to={ipPools} />,
     Routes: routes.join(", "),
     "Other MACs": allowedMacs.join(", "),
+    ...restrictionFacts(restrictions),
   };
 }
 
@@ -144,6 +147,7 @@ export function AdapterDetails({ adapter }: { adapter: Adapter }): JSX.Element {
           Receives: flowFact(traffic, traffic?.toServer),
         }}
       />
+      <Drops device={live.device} />
       <History resource={name} />
       {!isVnic(live) &&
         live.luns.map((it) => (

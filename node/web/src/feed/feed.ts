@@ -7,7 +7,7 @@ import { TaskService } from "@v1/task";
 import { TrafficService } from "@v1/traffic";
 import { UserService } from "@v1/user";
 import { call, describe, headers, sleep, transport } from "../api/client";
-import { COLLECTIONS, type Collection, collectionOf, list, MAX_PAGE_SIZE } from "../api/resources";
+import { COLLECTIONS, type Collection, collectionOf, isUnknownCollection, list, MAX_PAGE_SIZE } from "../api/resources";
 import { byName } from "../model/format";
 import type { Status } from "./messages";
 import type { Replica } from "./replica";
@@ -112,7 +112,10 @@ export class Feed {
     const revisions: bigint[] = [];
     let token = "";
     do {
-      const page = await list(collection, this.pageSize(collection), token);
+      const page = await list(collection, this.pageSize(collection), token).catch((error) => {
+        if (!isUnknownCollection(error)) throw error;
+      });
+      if (!page) break;
       this.replica.applyPage(page);
       for (const item of page.items) seen.add(item.name);
       revisions.push(page.revision);

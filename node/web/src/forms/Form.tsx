@@ -96,6 +96,11 @@ function Note({ hint, path, errors }: { hint?: string; path: string; errors: Err
   );
 }
 
+function textAttributes({ multiline, secret }: Text): object {
+  if (multiline) return { rows: 8 };
+  return secret ? { type: "password", autocomplete: "new-password" } : { type: "text", autocomplete: "off" };
+}
+
 function Input({ field, value, row, path, errors, onChange }: Props<Text | Choice, string>): JSX.Element {
   const common = {
     id: path,
@@ -105,19 +110,18 @@ function Input({ field, value, row, path, errors, onChange }: Props<Text | Choic
     "aria-required": field.required,
   };
   const options = field.kind === "choice" ? field.options() : [];
+  const TextTag = field.kind === "text" && field.multiline ? "textarea" : "input";
   return (
     <div class={field.wide ? "field wide" : "field"}>
       <label for={path}>{field.label}</label>
       {field.kind === "text" ? (
-        <input
+        <TextTag
           {...common}
-          {...(field.secret
-            ? { type: "password", autocomplete: "new-password" }
-            : { type: "text", autocomplete: "off" })}
+          {...textAttributes(field)}
           placeholder={field.placeholder}
           spellcheck={false}
           autocapitalize="off"
-          onInput={(it) => onChange(it.currentTarget.value)}
+          onInput={(it: { currentTarget: { value: string } }) => onChange(it.currentTarget.value)}
         />
       ) : (
         <select {...common} onChange={(it) => onChange(it.currentTarget.value)}>

@@ -35,6 +35,7 @@ export type Text = Common & {
   notation?: Notation;
   placeholder?: string;
   secret?: boolean;
+  multiline?: boolean;
   /** Offers known values below the field. */
   Picker?: FunctionComponent<PickerProps>;
 };

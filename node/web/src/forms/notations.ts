@@ -68,6 +68,10 @@ export const integers = listOf(/[\s,;+]+/, integer);
 export const addresses = listOf(/[\s,;+]+/);
 export const keywords = listOf(/[\s,;+]+/);
 export const phrases = listOf(/\s*[,;]\s*/);
+export const lines: Notation = {
+  parse: (text) => phrases.parse(text.replaceAll("\n", ";")),
+  format: (value) => (value as string[]).join("\n"),
+};
 
 export const keyValues: Notation = {
   parse(text) {

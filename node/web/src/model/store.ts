@@ -84,11 +84,13 @@ export const adapters = computed(() => all("profiles").flatMap(adaptersOf));
 export const profilesOn = computed(() => Map.groupBy(all("profiles"), (it) => it.binding?.server ?? ""));
 export const rates = computed(() => new Map(traffic.value?.adapters.map((it) => [it.adapter, it])));
 
-/** The adapters that refer to each LAN, SAN, pool and QoS policy. */
+/** The adapters that refer to each LAN, SAN, pool, QoS policy and access list. */
 export const usedBy = computed(() => {
   const users = new Map<unknown, string[]>();
   for (const it of adapters.value) {
-    const own = isVnic(it) ? [it.lan, it.macSource.value, ...it.ipPools] : [it.san, it.wwnSource.value];
+    const own = isVnic(it)
+      ? [it.lan, it.macSource.value, ...it.ipPools, it.restrictions?.accessList]
+      : [it.san, it.wwnSource.value];
     for (const used of [...own, it.qosPolicy]) (users.has(used) ? users : users.set(used, [])).get(used)?.push(it.name);
   }
   return users;

@@ -1,5 +1,6 @@
 // The columns of each list, after the name.
 
+import type { AccessList } from "@v1/access_list";
 import type { Director } from "@v1/director";
 import type { Lan } from "@v1/lan";
 import type { Pool } from "@v1/pool";
@@ -155,6 +156,10 @@ export const POOL_COLUMNS: Columns<Pool> = {
   },
   Free: { show: freeAddresses, order: ({ usage }) => usage && Number(usage.free) },
   Adapters: users,
+};
+
+export const ACCESS_LIST_COLUMNS: Columns<AccessList> = {
+  Rules: (list) => list.rules.length,
 };
 
 export const QOS_COLUMNS: Columns<QosPolicy> = {

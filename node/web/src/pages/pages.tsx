@@ -115,6 +115,14 @@ export const GROUPS: Record<string, Page[]> = {
         "New QoS policy": () => create(KINDS.qosPolicies),
       }),
     }),
+    list("access-lists", {
+      title: "Access lists",
+      about: "Packet filters for the vNICs and LANs that use them.",
+      kind: KINDS.accessLists,
+      items: () => all("accessLists"),
+      columns: columns.ACCESS_LIST_COLUMNS,
+      actions: () => ({ "New access list": () => create(KINDS.accessLists) }),
+    }),
     list("users", {
       title: "Users",
       about: "The people and programs that may manage this cluster.",

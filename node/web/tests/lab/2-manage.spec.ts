@@ -118,3 +118,25 @@ test("every page is accessible, and an untouched form changes nothing", async ({
   await expect(ui.getByRole("table")).toContainText("<img/src=x>");
   await inspect(ui, "audit");
 });
+
+test("a vNIC is restricted, and its LAN limited", async ({ ui }) => {
+  await open(ui, "access-lists");
+  await press(ui, "New access list");
+  await commit(ui, { Name: "web", Rules: "allow in TCP port 443\n\nallow out tcp established\n" });
+  expect((await show("access-list show web")).rules).toEqual(["allow in tcp port 443", "allow out tcp established"]);
+
+  await open(ui, "fabric/profiles/web-1/vnics/eth0");
+  await press(ui, "Edit");
+  await ui.getByText("More settings").click();
+  await commit(ui, { "Access list": "web" });
+  await expect(ui.getByRole("complementary")).toContainText("allow in tcp port 443: 0");
+  await inspect(ui, "restricted-vnic");
+  await twinrail("vnic update web-1/eth0 --access-list none");
+
+  await open(ui, "lans/lans/prod");
+  await press(ui, "Edit");
+  await ui.getByText("More settings").click();
+  await fill(ui, { "Allowed VLANs": "4000" });
+  await expect(ui.getByRole("dialog")).toContainText("web-1/vnics/eth0");
+  await press(ui, "Cancel");
+});

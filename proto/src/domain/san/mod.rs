@@ -8,7 +8,7 @@ mod lun;
 mod port;
 mod spec;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::path::PathBuf;
 
@@ -29,6 +29,8 @@ pub struct San {
     pub name: Name,
     pub fence: SanFence,
     pub kind: SanKind,
+    /// If not empty, the WWNs of each vHBA must be in one of these pools.
+    pub allowed_wwn_pools: BTreeSet<Name>,
     pub description: Description,
 }
 

@@ -42,6 +42,8 @@ pub struct SanSpec {
     pub digests: SanDigests,
     pub disks: BTreeMap<Name, SanDisk>,
     pub masks: SanMasks,
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub allowed_wwn_pools: BTreeSet<Name>,
     #[serde(default, skip_serializing_if = "Description::is_empty")]
     pub description: Description,
 }
@@ -70,6 +72,7 @@ impl TryFrom<SanSpec> for San {
             digests,
             disks,
             masks,
+            allowed_wwn_pools,
             description,
         } = spec;
         let (login, files) =
@@ -90,7 +93,13 @@ impl TryFrom<SanSpec> for San {
                     return Err(wrong("chap", why));
                 }
                 SanPort::File { folder } => {
-                    return Ok(Self { name, description, fence, kind: SanKind::Files { director, folder, files } });
+                    return Ok(Self {
+                        name,
+                        description,
+                        allowed_wwn_pools,
+                        fence,
+                        kind: SanKind::Files { director, folder, files },
+                    });
                 }
             };
         }
@@ -108,7 +117,7 @@ impl TryFrom<SanSpec> for San {
         } else {
             return Err(wrong("disks", "only a file SAN can have disks and masks; configure iSCSI LUNs on the array"));
         };
-        Ok(Self { name, description, fence, kind })
+        Ok(Self { name, description, allowed_wwn_pools, fence, kind })
     }
 }
 
@@ -127,7 +136,7 @@ fn fc_kind(ports: BTreeMap<Name, FcPort>, fence: SanFence) -> Result<SanKind, Sa
 }
 
 impl From<San> for SanSpec {
-    fn from(San { name, fence, kind, description }: San) -> Self {
+    fn from(San { name, fence, kind, allowed_wwn_pools, description }: San) -> Self {
         let (uplinks, login, files) = match kind {
             SanKind::Iscsi { ports, login } => {
                 (ports.into_iter().map(|(at, port)| (at, SanPort::Iscsi(port))).collect(), login, SanFiles::default())
@@ -154,6 +163,7 @@ impl From<San> for SanSpec {
             digests,
             disks,
             masks,
+            allowed_wwn_pools,
             description,
         }
     }
@@ -164,6 +174,7 @@ impl SanSpec {
     pub fn plain(name: Name, uplinks: BTreeMap<Name, SanPort>) -> Self {
         let (fence, initiator_prefix, chap, digests) = Default::default();
         let (target_chap, vhba_chap, disks, masks) = Default::default();
+        let allowed_wwn_pools = BTreeSet::new();
         let description = Description::default();
         Self {
             name,
@@ -176,6 +187,7 @@ impl SanSpec {
             digests,
             disks,
             masks,
+            allowed_wwn_pools,
             description,
         }
     }

@@ -8,7 +8,8 @@ use crate::domain::{
 use crate::grpc::v1;
 
 use super::{
-    Path, Problems, adapter_name, etag, parse_optional_reference, parse_reference, reference, resource_name, write_luns,
+    Path, Problems, adapter_name, etag, parse_optional_reference, parse_reference, read_restrictions, reference,
+    resource_name, write_luns, write_restrictions,
 };
 
 /// `modified` is the revision that changed the profile last.
@@ -33,8 +34,18 @@ pub fn write_vnic(profile: &Name, vnic: &Vnic, modified: Revision) -> v1::Vnic {
 
 /// A vNIC with the settings of a template's one.
 pub fn vnic_like(template: v1::VnicTemplate, mac_source: Option<v1::vnic::MacSource>) -> v1::Vnic {
-    let v1::VnicTemplate { lan, vlan, mtu, qos_policy, allowed_macs, ip_pools, routes, device_name, mac_pool: _ } =
-        template;
+    let v1::VnicTemplate {
+        lan,
+        vlan,
+        mtu,
+        qos_policy,
+        allowed_macs,
+        ip_pools,
+        routes,
+        restrictions,
+        device_name,
+        mac_pool: _,
+    } = template;
     v1::Vnic {
         mac_source,
         lan,
@@ -44,6 +55,7 @@ pub fn vnic_like(template: v1::VnicTemplate, mac_source: Option<v1::vnic::MacSou
         allowed_macs,
         ip_pools,
         routes,
+        restrictions,
         device_name,
         name: String::new(),
         adapter_id: 0,
@@ -92,6 +104,7 @@ fn settings_of(vnic: v1::Vnic) -> v1::VnicTemplate {
         addresses: _,
         ip_pools,
         routes,
+        restrictions,
         device_name,
         home: _,
         etag: _,
@@ -105,13 +118,14 @@ fn settings_of(vnic: v1::Vnic) -> v1::VnicTemplate {
         allowed_macs,
         ip_pools,
         routes,
+        restrictions,
         device_name,
         mac_pool: String::new(),
     }
 }
 
 fn write_settings(settings: &VnicSettings) -> v1::VnicTemplate {
-    let VnicSettings { lan, vlan, mtu, qos, allowed_macs, ip_pools, routes } = settings;
+    let VnicSettings { lan, vlan, mtu, qos, allowed_macs, ip_pools, routes, restrictions } = settings;
     v1::VnicTemplate {
         lan: resource_name(ResourceKind::Lan, lan),
         vlan: Some(write_vlan(vlan)),
@@ -120,14 +134,25 @@ fn write_settings(settings: &VnicSettings) -> v1::VnicTemplate {
         allowed_macs: allowed_macs.words(),
         ip_pools: ip_pools.iter().map(|it| resource_name(ResourceKind::Pool, it)).collect(),
         routes: routes.iter().map(ToString::to_string).collect(),
+        restrictions: write_restrictions(restrictions),
         device_name: String::new(),
         mac_pool: String::new(),
     }
 }
 
 fn read_settings(message: v1::VnicTemplate, at: &Path<'_>, problems: &mut Problems) -> Option<VnicSettings> {
-    let v1::VnicTemplate { lan, vlan, mtu, qos_policy, allowed_macs, ip_pools, routes, device_name: _, mac_pool: _ } =
-        message;
+    let v1::VnicTemplate {
+        lan,
+        vlan,
+        mtu,
+        qos_policy,
+        allowed_macs,
+        ip_pools,
+        routes,
+        restrictions,
+        device_name: _,
+        mac_pool: _,
+    } = message;
     let lan = parse_reference(ResourceKind::Lan, &lan, &at.field("lan"), problems);
     let vlan = read_vlan(vlan, &at.field("vlan"), problems);
     let mtu = read_mtu(mtu, &at.field("mtu"), problems);
@@ -136,6 +161,7 @@ fn read_settings(message: v1::VnicTemplate, at: &Path<'_>, problems: &mut Proble
     let pool = |it: &String| parse_reference(ResourceKind::Pool, it, &at.field("ip_pools"), problems);
     let ip_pools: Option<_> = ip_pools.iter().map(pool).collect();
     let routes = read_each(&routes, &at.field("routes"), problems);
+    let restrictions = read_restrictions(restrictions, &at.field("restrictions"), problems);
     Some(VnicSettings {
         lan: lan?,
         vlan: vlan?,
@@ -144,6 +170,7 @@ fn read_settings(message: v1::VnicTemplate, at: &Path<'_>, problems: &mut Proble
         allowed_macs: allowed_macs?,
         ip_pools: ip_pools?,
         routes: routes?,
+        restrictions: restrictions?,
     })
 }
 

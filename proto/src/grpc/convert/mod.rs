@@ -22,6 +22,7 @@ mod path;
 mod pool;
 mod profile;
 mod qos_policy;
+mod restrictions;
 mod san;
 mod server;
 mod stamp;
@@ -46,6 +47,9 @@ pub use path::{FieldError, Path, Problems, clip};
 pub use pool::{DEFAULT_QUARANTINE_SECONDS, read_pool, write_pool};
 pub use profile::write_profile;
 pub use qos_policy::{read_qos_policy, write_qos_policy};
+pub use restrictions::{
+    read_access_list, read_lan_limits, read_restrictions, write_access_list, write_lan_limits, write_restrictions,
+};
 pub use san::{read_luns, read_san, write_luns, write_san};
 pub use server::{read_rail_addresses, read_server, write_rail, write_rail_addresses, write_server};
 pub use stamp::{Stamp, duration, etag, parse_etag, timestamp};

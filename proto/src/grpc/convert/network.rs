@@ -5,13 +5,16 @@ use std::collections::BTreeMap;
 use crate::domain::{Lan, Name, ResourceKind};
 use crate::grpc::v1;
 
-use super::{Path, Problems, Stamp, etag, parse_reference, read_description, resource_name, timestamp};
+use super::{
+    Path, Problems, Stamp, etag, parse_reference, read_description, read_lan_limits, resource_name, timestamp,
+    write_lan_limits,
+};
 
 /// Most characters of a network device's name (Linux: IFNAMSIZ is 16 and counts the final NUL).
 const MAX_DEVICE: usize = 15;
 
 pub fn write_lan(lan: &Lan, stamp: Stamp) -> v1::Lan {
-    let Lan { name, uplinks, port_mbps, description } = lan;
+    let Lan { name, uplinks, port_mbps, limits, description } = lan;
     let uplinks = uplinks.iter().map(|(director, port)| v1::LanUplink {
         director: resource_name(ResourceKind::Director, director),
         port: port.clone(),
@@ -20,6 +23,7 @@ pub fn write_lan(lan: &Lan, stamp: Stamp) -> v1::Lan {
         name: resource_name(ResourceKind::Lan, name),
         uplinks: uplinks.collect(),
         port_mbps: port_mbps.unwrap_or(0),
+        limits: write_lan_limits(limits),
         bandwidth: BTreeMap::new(),
         etag: etag(stamp.modified),
         create_time: Some(timestamp(stamp.created_at)),
@@ -29,12 +33,28 @@ pub fn write_lan(lan: &Lan, stamp: Stamp) -> v1::Lan {
 }
 
 pub fn read_lan(message: v1::Lan, name: Name, at: &Path<'_>, problems: &mut Problems) -> Option<Lan> {
-    let v1::Lan { name: _, uplinks, port_mbps, bandwidth: _, etag: _, create_time: _, update_time: _, description } =
-        message;
+    let v1::Lan {
+        name: _,
+        uplinks,
+        port_mbps,
+        limits,
+        bandwidth: _,
+        etag: _,
+        create_time: _,
+        update_time: _,
+        description,
+    } = message;
     let description = read_description(&description, at, problems);
     let pairs = uplinks.into_iter().map(|v1::LanUplink { director, port }| (director, port));
     let uplinks = read_uplinks(pairs, device, &at.field("uplinks"), problems);
-    Some(Lan { name, uplinks: uplinks?, port_mbps: Some(port_mbps).filter(|it| *it != 0), description: description? })
+    let limits = read_lan_limits(limits, &at.field("limits"), problems);
+    Some(Lan {
+        name,
+        uplinks: uplinks?,
+        port_mbps: Some(port_mbps).filter(|it| *it != 0),
+        limits: limits?,
+        description: description?,
+    })
 }
 
 pub(super) fn read_uplinks<P>(

@@ -9,6 +9,7 @@ use crate::domain::{
 use crate::grpc::v1;
 
 use super::network::read_uplinks;
+use super::restrictions::{read_pools, write_pools};
 use super::{Path, Problems, Stamp, etag, parse_name, read_description, read_map, resource_name, timestamp};
 
 /// The default block length of a disk.
@@ -27,6 +28,7 @@ pub fn write_san(san: &San, stamp: Stamp) -> v1::San {
         digests,
         disks,
         masks,
+        allowed_wwn_pools,
         description,
     } = &san.clone().into();
     let uplinks = uplinks.iter().map(|(director, port)| v1::SanUplink {
@@ -59,6 +61,7 @@ pub fn write_san(san: &San, stamp: Stamp) -> v1::San {
         data_digest: digests.data,
         disks: disks.collect(),
         masks: masks.collect(),
+        allowed_wwn_pools: write_pools(allowed_wwn_pools),
         etag: etag(stamp.modified),
         create_time: Some(timestamp(stamp.created_at)),
         update_time: Some(timestamp(stamp.modified_at)),
@@ -79,6 +82,7 @@ pub fn read_san(message: v1::San, name: Name, at: &Path<'_>, problems: &mut Prob
         disks,
         masks,
         initiator_prefix,
+        allowed_wwn_pools,
         etag: _,
         create_time: _,
         update_time: _,
@@ -91,6 +95,7 @@ pub fn read_san(message: v1::San, name: Name, at: &Path<'_>, problems: &mut Prob
     let fence = read_fence(fence, &at.field("fence"), problems);
     let disks = read_map(disks, &at.field("disks"), problems, |it, _, _| Some(read_disk(it)));
     let masks = read_masks(masks, &at.field("masks"), problems);
+    let allowed_wwn_pools = read_pools(&allowed_wwn_pools, &at.field("allowed_wwn_pools"), problems);
     let (chap, target_chap) = (chap.map(read_chap), target_chap.map(read_chap));
     let vhba_chap = read_vhba_chap(vhba_chap, &at.field("vhba_chap"), problems)?;
     let digests = SanDigests { header: header_digest, data: data_digest };
@@ -107,6 +112,7 @@ pub fn read_san(message: v1::San, name: Name, at: &Path<'_>, problems: &mut Prob
         digests,
         disks: disks?,
         masks: masks?,
+        allowed_wwn_pools: allowed_wwn_pools?,
         description: description?,
     })
 }

@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 
 use twinrail_proto::domain::{
-    AdminState, Application, Binding, BindingPhase, Description, Director, DirectorRole, Epoch, FailoverReceipt, Home,
-    Labels, Lan, LunChoice, LunNumber, MacSource, Name, OnFailure, OnServerLoss, Pool, PoolRanges, Profile, QosPolicy,
-    RailAddresses, Recovery, San, SanDisk, SanFence, SanSpec, Server, Template, TemplateMode, User, Vhba, VhbaTemplate,
-    Vnic, VnicTemplate, WwnSource,
+    AccessList, AdminState, Application, Binding, BindingPhase, Description, Director, DirectorRole, Epoch,
+    FailoverReceipt, Home, Labels, Lan, LanLimits, LunChoice, LunNumber, MacSource, Name, OnFailure, OnServerLoss,
+    Pool, PoolRanges, Profile, QosPolicy, RailAddresses, Recovery, Restrictions, San, SanDisk, SanFence, SanSpec,
+    Server, Template, TemplateMode, User, Vhba, VhbaTemplate, Vnic, VnicTemplate, WwnSource,
 };
 
 use super::{Described, Effect, Field, compare_each, field, list, optional};
@@ -101,8 +101,49 @@ impl Described for User {
 
 impl Described for Lan {
     fn fields(&self) -> Vec<Field> {
-        let Lan { name: _, uplinks: ports, port_mbps, description } = self;
-        uplinks(ports).into_iter().chain(optional("port_mbps", port_mbps)).chain(note(description)).collect()
+        let Lan { name: _, uplinks: ports, port_mbps, limits, description } = self;
+        let mut fields = uplinks(ports);
+        fields.extend(optional("port_mbps", port_mbps));
+        fields.extend(limits.fields());
+        fields.extend(note(description));
+        fields
+    }
+}
+
+impl Described for LanLimits {
+    fn fields(&self) -> Vec<Field> {
+        let LanLimits { allowed_vlans, allowed_mac_pools, allowed_prefixes, enforce_addresses, peers, access_list } =
+            self;
+        let fields = [
+            (!allowed_vlans.is_empty()).then(|| field("allowed_vlans", allowed_vlans)),
+            list("allowed_mac_pools", allowed_mac_pools),
+            list("allowed_prefixes", allowed_prefixes),
+            enforce_addresses.then(|| field("enforce_addresses", true)),
+            list("peers", peers),
+            optional("access_list", access_list),
+        ];
+        fields.into_iter().flatten().collect()
+    }
+}
+
+impl Described for Restrictions {
+    fn fields(&self) -> Vec<Field> {
+        let Restrictions { enforce_addresses, allowed_sources, peers, access_list } = self;
+        let fields = [
+            enforce_addresses.then(|| field("enforce_addresses", true)),
+            list("allowed_sources", allowed_sources),
+            list("peers", peers),
+            optional("access_list", access_list),
+        ];
+        fields.into_iter().flatten().collect()
+    }
+}
+
+impl Described for AccessList {
+    fn fields(&self) -> Vec<Field> {
+        let AccessList { name: _, rules, description } = self;
+        let rules = rules.iter().enumerate().map(|(index, rule)| field(format!("rules[{index}]"), rule));
+        rules.chain(note(description)).collect()
     }
 }
 
@@ -123,10 +164,12 @@ impl Described for San {
             digests,
             disks,
             masks,
+            allowed_wwn_pools,
             description,
         } = &self.clone().into();
         let mut fields = uplinks(ports);
         fields.extend(note(description));
+        fields.extend(list("allowed_wwn_pools", allowed_wwn_pools));
         if *fence == SanFence::Login {
             fields.push(field("fence", "login"));
         }

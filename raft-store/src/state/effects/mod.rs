@@ -31,8 +31,9 @@ pub(super) fn optional(name: &'static str, value: &Option<impl ToString>) -> Opt
     value.as_ref().map(|value| field(name, value.to_string()))
 }
 
-pub(super) fn list(name: &'static str, values: &[impl ToString]) -> Option<Field> {
-    (!values.is_empty()).then(|| field(name, values.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ")))
+pub(super) fn list<'a, T: ToString + 'a>(name: &'static str, values: impl IntoIterator<Item = &'a T>) -> Option<Field> {
+    let texts: Vec<String> = values.into_iter().map(T::to_string).collect();
+    (!texts.is_empty()).then(|| field(name, texts.join(", ")))
 }
 
 /// Compares two versions of one resource, of which one may be missing.
@@ -86,7 +87,13 @@ mod tests {
 
     fn lan(uplinks: &[(&str, &str)]) -> Lan {
         let uplinks = uplinks.iter().map(|(director, port)| (director.parse().unwrap(), (*port).to_owned())).collect();
-        Lan { name: "prod".parse().unwrap(), uplinks, port_mbps: None, description: Default::default() }
+        Lan {
+            name: "prod".parse().unwrap(),
+            uplinks,
+            port_mbps: None,
+            limits: Default::default(),
+            description: Default::default(),
+        }
     }
 
     fn effect(change: Change, field: Option<&str>, before: Option<&str>, after: Option<&str>) -> Effect {

@@ -15,6 +15,7 @@ pub(super) fn check(state: &State) -> Vec<String> {
         ("SANs", record.sans.len(), MAX_SANS),
         ("pools", record.pools.len(), MAX_POOLS),
         ("QoS policies", record.qos_policies.len(), MAX_QOS_POLICIES),
+        ("access lists", record.access_lists.len(), MAX_ACCESS_LISTS),
         ("templates", record.templates.len(), MAX_TEMPLATES),
         ("profiles", record.profiles.len(), MAX_PROFILES),
         ("users", record.users.len(), MAX_USERS),

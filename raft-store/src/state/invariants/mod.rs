@@ -3,6 +3,7 @@
 mod adapters;
 mod addresses;
 mod bindings;
+mod delegation;
 mod guarantees;
 mod homes;
 mod identities;
@@ -27,10 +28,11 @@ pub struct Violation {
 
 type Check = fn(&State) -> Vec<String>;
 
-const ALL: [(&str, Check); 13] = [
+const ALL: [(&str, Check); 14] = [
     ("adapters", adapters::check),
     ("addresses", addresses::check),
     ("bindings", bindings::check),
+    ("delegation", delegation::check),
     ("guarantees", guarantees::check),
     ("homes", homes::check),
     ("identities", identities::check),

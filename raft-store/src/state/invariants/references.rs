@@ -1,6 +1,6 @@
 //! Invariant: every referenced resource exists. (For homes see `homes`; for the pools of identities, `pools`.)
 
-use twinrail_proto::domain::{Lan, Pool, QosPolicy, ResourceKey, San, Server, Template};
+use twinrail_proto::domain::{AccessList, Lan, Pool, QosPolicy, ResourceKey, San, Server, Template};
 
 use crate::state::State;
 use crate::state::index::occupied;
@@ -14,6 +14,7 @@ pub(super) fn check(state: &State) -> Vec<String> {
             named.extend([(by(), Lan::key(&vnic.settings.lan)), (by(), Pool::key(&vnic.mac_pool))]);
             named.extend(vnic.settings.ip_pools.iter().map(|pool| (by(), Pool::key(pool))));
             named.extend(vnic.settings.qos.iter().map(|qos| (by(), QosPolicy::key(qos))));
+            named.extend(vnic.settings.restrictions.access_list.iter().map(|list| (by(), AccessList::key(list))));
         }
         for vhba in template.vhbas.values() {
             named.extend([(by(), San::key(&vhba.san)), (by(), Pool::key(&vhba.wwn_pool))]);
@@ -29,6 +30,16 @@ pub(super) fn check(state: &State) -> Vec<String> {
         let policies =
             profile.vnics.values().map(|vnic| &vnic.settings.qos).chain(profile.vhbas.values().map(|vhba| &vhba.qos));
         named.extend(policies.flatten().map(|qos| (by(), QosPolicy::key(qos))));
+        let lists = profile.vnics.values().flat_map(|vnic| &vnic.settings.restrictions.access_list);
+        named.extend(lists.map(|list| (by(), AccessList::key(list))));
+    }
+    for (name, lan) in state.lans() {
+        let limits = &lan.value.limits;
+        let keys = limits.allowed_mac_pools.iter().map(Pool::key).chain(limits.access_list.iter().map(AccessList::key));
+        named.extend(keys.map(|key| (Lan::key(name).to_string(), key)));
+    }
+    for (name, san) in state.sans() {
+        named.extend(san.value.allowed_wwn_pools.iter().map(|pool| (San::key(name).to_string(), Pool::key(pool))));
     }
     let missing = named.into_iter().filter(|(_, key)| !exists(state, key));
     missing.map(|(by, key)| format!("{by} refers to missing {key}")).chain(uplinks(state)).collect()

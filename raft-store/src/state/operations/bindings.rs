@@ -215,6 +215,7 @@ mod tests {
                 name: name("prod"),
                 uplinks: Default::default(),
                 port_mbps: None,
+                limits: Default::default(),
                 description: Default::default(),
             }),
         );

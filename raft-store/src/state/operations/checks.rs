@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 
 use twinrail_proto::domain::{
-    Director, MAX_ADAPTERS_PER_PROFILE, Name, QosPolicy, RailAddresses, ResourceKey, San, Server,
+    AccessList, Director, MAX_ADAPTERS_PER_PROFILE, Name, QosPolicy, RailAddresses, ResourceKey, San, Server,
 };
 
 use crate::state::draft::Draft;
@@ -108,6 +108,17 @@ pub(super) fn check_vhba(draft: &Draft<'_>, field: &str, spec: &VhbaSpec) -> Res
 
 pub(super) fn check_qos(draft: &Draft<'_>, field: &str, qos: Option<&Name>) -> Result<(), Rejection> {
     qos.map_or(Ok(()), |qos| draft.refer::<QosPolicy>(qos, || format!("{field}.qos_policy")).map(drop))
+}
+
+pub(super) fn check_access_list(draft: &Draft<'_>, field: &str, list: Option<&Name>) -> Result<(), Rejection> {
+    list.map_or(Ok(()), |list| draft.refer::<AccessList>(list, || format!("{field}.access_list")).map(drop))
+}
+
+pub(super) fn check_count(field: &str, count: usize, limit: usize) -> Result<(), Rejection> {
+    if count > limit {
+        return Err(invalid(field, format!("has {count} entries; at most {limit} are allowed")));
+    }
+    Ok(())
 }
 
 pub(super) fn check_adapter_count(what: impl FnOnce() -> String, count: usize) -> Result<(), Rejection> {

@@ -1,8 +1,8 @@
 //! Deletion of resources that others can refer to. It is refused while a reference exists.
 
 use twinrail_proto::domain::{
-    AdapterKind, Lan, MacSource, Name, Pool, Profile, QosPolicy, ResourceKey, ResourceKind, Revision, San, Template,
-    User, WwnSource,
+    AccessList, AdapterKind, Lan, MacSource, Name, Pool, Profile, QosPolicy, ResourceKey, ResourceKind, Revision, San,
+    Template, User, WwnSource,
 };
 
 use super::{directors, profiles, servers};
@@ -22,6 +22,7 @@ pub(super) fn delete(draft: &mut Draft<'_>, key: &ResourceKey, if_match: Option<
         ResourceKind::QosPolicy => remove_unused::<QosPolicy>(draft, key, if_match),
         ResourceKind::Template => remove_unused::<Template>(draft, key, if_match),
         ResourceKind::User => remove_unused::<User>(draft, key, if_match),
+        ResourceKind::AccessList => remove_unused::<AccessList>(draft, key, if_match),
     }
 }
 
@@ -38,7 +39,18 @@ fn remove_unused<T: StoredResource>(
 
 fn users(draft: &Draft<'_>, kind: ResourceKind, name: &Name) -> impl Iterator<Item = String> {
     let templates = draft.all::<Template>().flat_map(move |template| template_users(template, kind, name));
-    templates.chain(draft.all::<Profile>().flat_map(move |profile| profile_users(profile, kind, name)))
+    let profiles = draft.all::<Profile>().flat_map(move |profile| profile_users(profile, kind, name));
+    templates.chain(profiles).chain(network_users(draft, kind, name))
+}
+
+fn network_users(draft: &Draft<'_>, kind: ResourceKind, name: &Name) -> impl Iterator<Item = String> {
+    let lans = draft.all::<Lan>().filter(move |lan| match kind {
+        ResourceKind::Pool => lan.limits.allowed_mac_pools.contains(name),
+        ResourceKind::AccessList => lan.limits.access_list.as_ref() == Some(name),
+        _ => false,
+    });
+    let sans = draft.all::<San>().filter(move |san| kind == ResourceKind::Pool && san.allowed_wwn_pools.contains(name));
+    lans.map(|lan| Lan::key(&lan.name)).chain(sans.map(|san| San::key(&san.name))).map(|key| key.to_string())
 }
 
 fn template_users(template: &Template, kind: ResourceKind, name: &Name) -> Vec<String> {
@@ -47,6 +59,7 @@ fn template_users(template: &Template, kind: ResourceKind, name: &Name) -> Vec<S
         ResourceKind::Lan => vnic.settings.lan == *name,
         ResourceKind::Pool => vnic.mac_pool == *name || vnic.settings.ip_pools.contains(name),
         ResourceKind::QosPolicy => vnic.settings.qos.as_ref() == Some(name),
+        ResourceKind::AccessList => vnic.settings.restrictions.access_list.as_ref() == Some(name),
         _ => false,
     });
     let vhbas = template.vhbas.iter().filter(|(_, vhba)| match kind {
@@ -70,6 +83,7 @@ fn profile_users(profile: &Profile, kind: ResourceKind, name: &Name) -> Vec<Stri
             matches!(&vnic.mac_source, MacSource::Pool(pool) if pool == name) || vnic.settings.ip_pools.contains(name)
         }
         ResourceKind::QosPolicy => vnic.settings.qos.as_ref() == Some(name),
+        ResourceKind::AccessList => vnic.settings.restrictions.access_list.as_ref() == Some(name),
         _ => false,
     });
     let vhbas = profile.vhbas.values().filter(|vhba| match kind {

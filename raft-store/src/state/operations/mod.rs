@@ -1,11 +1,13 @@
 //! The operations on a draft, one file for each kind of resource. The files share only the draft and the common checks.
 
+mod access_lists;
 mod adapters;
 pub(super) mod addresses;
 mod applications;
 mod bindings;
 mod checks;
 mod claims;
+pub(super) mod delegation;
 mod delete;
 mod directors;
 mod homes;
@@ -48,6 +50,7 @@ pub(super) fn run<'a>(draft: &mut Draft<'a>, command: &'a Command) -> Result<(),
         draft.forget_devices_of_deleted_adapters();
     }
     addresses::settle(draft)?;
+    delegation::check_edited(draft)?;
     vms::check_edited(draft)?;
     applications::check_edited(draft)
 }
@@ -94,6 +97,7 @@ fn run_on_machines(draft: &mut Draft<'_>, operation: &Operation) -> Result<(), R
         // `State::commit` applies these operations, because problems and tasks are not resources.
         RecordProblems(_) | AcknowledgeProblem { .. } => Ok(()),
         ChangeTask(change) => draft.base.check_task_change(change),
+        ChangeCa(change) => draft.base.check_ca_change(change),
         CreateLan(lan) => networks::create_lan(draft, lan),
         UpdateLan { lan, if_match } => networks::update_lan(draft, lan, *if_match),
         CreateSan(san) => networks::create_san(draft, san),
@@ -107,6 +111,8 @@ fn run_on_machines(draft: &mut Draft<'_>, operation: &Operation) -> Result<(), R
             draft.extras.link_speeds = Some(speeds.clone());
             Ok(())
         }
+        CreateAccessList(list) => access_lists::create(draft, list),
+        UpdateAccessList { list, if_match } => access_lists::update(draft, list, *if_match),
         CreateTemplate(template) => templates::create(draft, template),
         UpdateTemplate { template, if_match } => templates::update(draft, template, *if_match),
         Rename { key, to, if_match } => rename::rename(draft, key, to, *if_match),

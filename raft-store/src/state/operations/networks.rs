@@ -1,15 +1,17 @@
 //! LANs and SANs: the external networks, and the ports through which directors reach them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use twinrail_proto::domain::{
-    Adapter, AdapterKind, Director, Lan, Name, Profile, Revision, San, SanDisk, SanProblem, SanSpec,
+    Adapter, AdapterKind, Director, Lan, MAX_RESTRICTION_ENTRIES, MacAddress, Name, Profile, Revision, San, SanDisk,
+    SanProblem, SanSpec, Wwn,
 };
 
-use super::checks::{check_text, invalid};
+use super::checks::{check_access_list, check_count, check_text, invalid};
 use super::homes::{drop_successors, paths_of_homes};
 use crate::state::Rejection;
 use crate::state::draft::Draft;
+use crate::state::identity::Identity;
 use crate::state::limits::MAX_VNIC_NAME;
 
 pub(super) fn create_lan(draft: &mut Draft<'_>, lan: &Lan) -> Result<(), Rejection> {
@@ -69,10 +71,11 @@ pub(super) fn update_san(draft: &mut Draft<'_>, san: &SanSpec, if_match: Option<
 fn check_san(draft: &Draft<'_>, spec: &SanSpec) -> Result<San, Rejection> {
     let san = spec.check().map_err(|SanProblem { field, problem }| invalid(&format!("san.{field}"), problem))?;
     check_directors(draft, "san", &spec.uplinks)?;
+    check_pools::<Wwn>(draft, "san.allowed_wwn_pools", &spec.allowed_wwn_pools)?;
     Ok(san)
 }
 
-/// Checks that each uplink is a valid network device name on an existing director.
+/// Checks the limits, and that each uplink is a valid network device name on an existing director.
 fn check_lan(draft: &Draft<'_>, lan: &Lan) -> Result<(), Rejection> {
     for (director, device) in &lan.uplinks {
         let field = format!("lan.uplinks[{director}]");
@@ -81,7 +84,18 @@ fn check_lan(draft: &Draft<'_>, lan: &Lan) -> Result<(), Rejection> {
             return Err(invalid(&field, format!("'{device}' is not a network device name")));
         }
     }
+    let limits = &lan.limits;
+    check_count("lan.limits.allowed_prefixes", limits.allowed_prefixes.len(), MAX_RESTRICTION_ENTRIES)?;
+    check_count("lan.limits.peers", limits.peers.len(), MAX_RESTRICTION_ENTRIES)?;
+    check_pools::<MacAddress>(draft, "lan.limits.allowed_mac_pools", &limits.allowed_mac_pools)?;
+    check_access_list(draft, "lan.limits", limits.access_list.as_ref())?;
     check_directors(draft, "lan", &lan.uplinks)
+}
+
+/// Checks that each pool exists and contains this kind of identity.
+fn check_pools<I: Identity>(draft: &Draft<'_>, field: &str, pools: &BTreeSet<Name>) -> Result<(), Rejection> {
+    check_count(field, pools.len(), MAX_RESTRICTION_ENTRIES)?;
+    pools.iter().try_for_each(|pool| draft.pool_ranges::<I>(pool, field).map(drop))
 }
 
 fn check_directors<P>(draft: &Draft<'_>, resource: &str, uplinks: &BTreeMap<Name, P>) -> Result<(), Rejection> {

@@ -1,8 +1,10 @@
 //! Renaming of resources. The same command updates all references, and makes no other change.
 
+use std::collections::BTreeSet;
+
 use twinrail_proto::domain::{
-    AdapterKind, BindingPhase, Director, Lan, MacSource, Name, Pool, Profile, QosPolicy, ResourceKey, ResourceKind,
-    Revision, San, Server, Template, User, Vhba, Vnic, WwnSource,
+    AccessList, AdapterKind, BindingPhase, Director, Lan, MacSource, Name, Pool, Profile, QosPolicy, ResourceKey,
+    ResourceKind, Revision, San, Server, Template, User, Vhba, Vnic, WwnSource,
 };
 
 use super::adapters::{check_changeable, id_of};
@@ -46,6 +48,10 @@ pub(super) fn rename(
             let policy = take::<QosPolicy>(draft, from, if_match)?;
             draft.create(QosPolicy { name: to.clone(), ..policy })?;
         }
+        ResourceKind::AccessList => {
+            let list = take::<AccessList>(draft, from, if_match)?;
+            draft.create(AccessList { name: to.clone(), ..list })?;
+        }
         ResourceKind::Director => {
             let director = take::<Director>(draft, from, if_match)?;
             directors::check_is_no_home(draft, from)?;
@@ -67,6 +73,8 @@ pub(super) fn rename(
     };
     change_each(draft, |profile| visit_profile(profile, replace));
     change_each(draft, |template| visit_template(template, replace));
+    change_each(draft, |lan| visit_lan(lan, replace));
+    change_each(draft, |san: &mut San| visit_pools(&mut san.allowed_wwn_pools, replace));
     Ok(())
 }
 
@@ -153,6 +161,7 @@ fn visit_profile(profile: &mut Profile, visit: impl Fn(ResourceKind, &mut Name))
         vnic.settings.ip_pools.iter_mut().for_each(|it| visit(ResourceKind::Pool, it));
         visit(ResourceKind::Lan, &mut vnic.settings.lan);
         vnic.settings.qos.iter_mut().for_each(|it| visit(ResourceKind::QosPolicy, it));
+        vnic.settings.restrictions.access_list.iter_mut().for_each(|it| visit(ResourceKind::AccessList, it));
         if let MacSource::Pool(pool) = &mut vnic.mac_source {
             visit(ResourceKind::Pool, pool);
         }
@@ -171,6 +180,7 @@ fn visit_template(template: &mut Template, visit: impl Fn(ResourceKind, &mut Nam
     for vnic in template.vnics.values_mut() {
         visit(ResourceKind::Lan, &mut vnic.settings.lan);
         vnic.settings.qos.iter_mut().for_each(|it| visit(ResourceKind::QosPolicy, it));
+        vnic.settings.restrictions.access_list.iter_mut().for_each(|it| visit(ResourceKind::AccessList, it));
         visit(ResourceKind::Pool, &mut vnic.mac_pool);
         vnic.settings.ip_pools.iter_mut().for_each(|it| visit(ResourceKind::Pool, it));
     }
@@ -178,5 +188,17 @@ fn visit_template(template: &mut Template, visit: impl Fn(ResourceKind, &mut Nam
         visit(ResourceKind::San, &mut vhba.san);
         vhba.qos.iter_mut().for_each(|it| visit(ResourceKind::QosPolicy, it));
         visit(ResourceKind::Pool, &mut vhba.wwn_pool);
+    }
+}
+
+fn visit_lan(lan: &mut Lan, visit: impl Fn(ResourceKind, &mut Name)) {
+    lan.limits.access_list.iter_mut().for_each(|it| visit(ResourceKind::AccessList, it));
+    visit_pools(&mut lan.limits.allowed_mac_pools, visit);
+}
+
+fn visit_pools(pools: &mut BTreeSet<Name>, visit: impl Fn(ResourceKind, &mut Name)) {
+    for mut pool in std::mem::take(pools) {
+        visit(ResourceKind::Pool, &mut pool);
+        pools.insert(pool);
     }
 }

@@ -65,6 +65,9 @@ impl Rejection {
             Self::QuarantineFull { .. } => (ResourceExhausted, "QUARANTINE_FULL"),
             Self::LimitReached { .. } => (ResourceExhausted, "LIMIT_REACHED"),
             Self::Referenced { .. } => (FailedPrecondition, "RESOURCE_IN_USE"),
+            Self::NotAllowedOnNetwork { .. } => (FailedPrecondition, "NOT_ALLOWED_ON_NETWORK"),
+            Self::AdaptersExcluded { .. } => (FailedPrecondition, "ADAPTERS_EXCLUDED"),
+            Self::CaRotationRefused { .. } => (FailedPrecondition, "CA_ROTATION_REFUSED"),
             Self::RuledByTemplate { .. } => (FailedPrecondition, "RULED_BY_TEMPLATE"),
             Self::TemplateConflict { .. } => (FailedPrecondition, "TEMPLATE_CONFLICT"),
             Self::ModeFixed { .. } => (FailedPrecondition, "TEMPLATE_MODE_FIXED"),
@@ -135,6 +138,7 @@ impl Rejection {
             | Self::AlreadyExists { key }
             | Self::StaleEtag { key, .. }
             | Self::Referenced { key, .. }
+            | Self::NotAllowedOnNetwork { network: key, .. }
             | Self::Immutable { key, .. }
             | Self::AddressTaken { holder: key, .. }
             | Self::NotDeletable { key } => Some(key.to_string()),

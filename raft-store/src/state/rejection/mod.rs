@@ -74,6 +74,16 @@ pub enum Rejection {
     LimitReached { field: Option<String>, what: String, limit: usize },
     #[error("{key} is in use by {by}{}; remove those references first", and_others(*others))]
     Referenced { key: ResourceKey, by: String, others: usize },
+    #[error(
+        "{adapter} is not allowed on {} '{}': {problem}; change the adapter, or ask that network's administrator",
+        network.kind.noun(), network.name
+    )]
+    NotAllowedOnNetwork { adapter: String, network: ResourceKey, problem: String },
+    /// Each of `adapters` is followed by its problem.
+    #[error("the change would exclude {}{}; change those adapters first", adapters.join(", "), and_others(*others))]
+    AdaptersExcluded { adapters: Vec<String>, others: usize },
+    #[error("{problem}")]
+    CaRotationRefused { problem: String },
 
     #[error(
         "{adapter} is managed by the updating template '{template}'; change the template instead (renaming an adapter \

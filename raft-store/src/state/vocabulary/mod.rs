@@ -64,6 +64,7 @@ impl Operation {
             // An update ignores `enforced`.
             UpdateQosPolicy { policy, if_match: _ } => QosPolicy { enforced: false, ..policy.clone() }.level(),
             EnforceQosPolicies | RecordLinkSpeeds(_) => Vocabulary::RELEASE_0_3,
+            CreateAccessList(list) | UpdateAccessList { list, if_match: _ } => list.level(),
             CreateTemplate(template) | UpdateTemplate { template, if_match: _ } => template.level(),
             Rename { key, to: _, if_match: _ } => level_to_rename(key),
             RenameAdapter { profile: _, kind, name: _, to: _, if_match: _ } => Vocabulary::TAKES_BACK.max(kind.level()),
@@ -94,6 +95,7 @@ impl Operation {
             RecordProblems(problems) => Vocabulary::RELEASE_0_4.max(problems.level()),
             AcknowledgeProblem { problem, withdraw: _ } => problem.level(),
             ChangeTask(change) => change.level(),
+            ChangeCa(change) => change.level(),
 
             ChangeHomes { cause_note: _, moves, receipt } => moves.level().max(receipt.level()),
             CompleteReceipt { failover: _, director: _, carrying: _, announced: _, phases, committed: _ } => {
@@ -128,6 +130,7 @@ fn level_to_rename(key: &ResourceKey) -> Vocabulary {
         Server | Lan | San => Vocabulary::CLUSTER_TIMING,
         Director => Vocabulary::RENAME_DIRECTORS,
         User => Vocabulary::ACCESS,
+        AccessList => Vocabulary::RELEASE_0_4,
     };
     level.max(key.level())
 }

@@ -4,7 +4,7 @@ use twinrail_proto::domain::*;
 
 use super::level::{Level, highest};
 use crate::state::compatibility::Vocabulary;
-use crate::state::{Former, ProfileSpec, ServiceAction, TaskChange, VhbaSpec, VnicSpec};
+use crate::state::{CaChange, Former, ProfileSpec, ServiceAction, TaskChange, VhbaSpec, VnicSpec};
 
 /// Implements [`Level`] with one `match` on the value.
 macro_rules! levels {
@@ -35,6 +35,7 @@ levels! {
         Self::Director | Self::Server | Self::Lan | Self::San | Self::Pool | Self::QosPolicy => RELEASE_0_1,
         Self::Template | Self::Profile | Self::Failover => RELEASE_0_1,
         Self::User => Vocabulary::ACCESS,
+        Self::AccessList => RELEASE_0_4,
     }
     // `san` is set only from `rules::QUARANTINE_RECORDS_SAN` on.
     Former { Self { adapter: _, id: _, node: _, san: _ } => Vocabulary::TAKES_BACK }
@@ -70,6 +71,10 @@ levels! {
         ])
     }
     User { Self { name: _, roles, key: _ } => Vocabulary::ACCESS.max(highest(roles.iter().map(Role::level))) }
+    CaChange {
+        Self::Begin { fingerprint: _, force: _ } | Self::Cancel => RELEASE_0_4,
+        Self::Report { fingerprint: _, completed: _ } | Self::Advance { fingerprint: _, step: _ } => RELEASE_0_4,
+    }
     Role {
         Self::Viewer | Self::ServerAdmin | Self::NetworkAdmin | Self::StorageAdmin | Self::ClusterAdmin => {
             Vocabulary::ACCESS
@@ -80,15 +85,23 @@ levels! {
 // Networks, pools and policies.
 levels! {
     Lan {
-        Self { name: _, uplinks: _, port_mbps, description } => {
-            RELEASE_0_3.when(port_mbps.is_some()).max(description.level())
+        Self { name: _, uplinks: _, port_mbps, limits, description } => {
+            highest([RELEASE_0_3.when(port_mbps.is_some()), limits.level(), description.level()])
         }
     }
+    LanLimits {
+        limits @ Self {
+            allowed_vlans: _, allowed_mac_pools: _, allowed_prefixes: _, enforce_addresses: _, peers: _, access_list: _,
+        } => RELEASE_0_4.when(!limits.is_empty())
+    }
+    AccessList { Self { name: _, rules: _, description: _ } => RELEASE_0_4 }
     SanSpec {
         Self {
-            name: _, uplinks, fence, initiator_prefix, chap, target_chap, vhba_chap, digests, disks, masks, description,
+            name: _, uplinks, fence, initiator_prefix, chap, target_chap, vhba_chap, digests, disks, masks,
+            allowed_wwn_pools, description,
         } => {
             highest([
+                RELEASE_0_4.when(!allowed_wwn_pools.is_empty()),
                 description.level(),
                 uplinks.level(),
                 fence.level(),
@@ -156,11 +169,17 @@ levels! {
         }
     }
     VnicSettings {
-        Self { lan: _, vlan, mtu: _, qos: _, allowed_macs, ip_pools, routes } => highest([
+        Self { lan: _, vlan, mtu: _, qos: _, allowed_macs, ip_pools, routes, restrictions } => highest([
             vlan.level(),
+            restrictions.level(),
             Vocabulary::ALLOWED_MACS.when(!allowed_macs.is_empty()),
             RELEASE_0_3.when(!ip_pools.is_empty() || !routes.is_empty()),
         ])
+    }
+    Restrictions {
+        restrictions @ Self { enforce_addresses: _, allowed_sources: _, peers: _, access_list: _ } => {
+            RELEASE_0_4.when(!restrictions.is_empty())
+        }
     }
     VlanMode { Self::Native | Self::Access(_) | Self::Trunk(_) => RELEASE_0_1 }
     MacSource { Self::Pool(_) | Self::Fixed(_) => RELEASE_0_1 }

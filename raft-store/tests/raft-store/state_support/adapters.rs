@@ -1,12 +1,13 @@
 //! Adapters, their specs and their homes.
 
 use twinrail_proto::domain::{
-    AdapterId, Epoch, FailoverCause, FailoverReceipt, HomeMove, LunChoice, MacSource, Mtu, Name, ReceiptMove,
-    VhbaTemplate, VlanId, VlanMode, VnicSettings, VnicTemplate, WwnSource,
+    AdapterId, AllowedMacs, Epoch, FailoverCause, FailoverReceipt, HomeMove, LunChoice, MacSource, Mtu, Name,
+    ReceiptMove, VhbaTemplate, VlanId, VlanMode, VnicSettings, VnicTemplate, WwnSource,
 };
 use twinrail_raft_store::state::{State, VhbaSpec, VnicSpec};
 
 use super::line::{name, parse};
+use super::restrictions::entries;
 
 /// `prod,macs,mtu=9000,vlan=10,qos=gold,address=10.0.0.5/24,ip-pool=ips,route=default@10.0.0.1,device={profile}`;
 /// the MAC's source is a pool, or a MAC.
@@ -27,6 +28,9 @@ pub fn vnic(text: &str) -> VnicSpec {
             "address" => addresses.push(parse(value)),
             "ip-pool" => settings.ip_pools.push(name(value)),
             "route" => settings.routes.push(parse(&value.replace('@', " via "))),
+            "macs" => settings.allowed_macs = AllowedMacs::parse(&[value]).unwrap(),
+            "sources" => settings.restrictions.allowed_sources = entries(value),
+            "list" => settings.restrictions.access_list = Some(name(value)),
             "device" => device_name = Some(value.to_owned()),
             _ => panic!("{key} of a vNIC"),
         }

@@ -5,6 +5,7 @@
 //!   server s1 max=8 spare machine=m a=… b=…        attach s1 machine-1 10.1.1.1 10.2.1.1
 //!   lan prod d1=lan0 d2=lan0      san fast d1=fc0      qos gold min=1 max=10 burst=5 priority=3
 //!   qos db min=5 enforced     enforce     speeds servers/s1=100 directors/d1/lan0=100     (speed= on machines and LANs)
+//!   list web rules=allow_in_tcp+allow_out     update-lan prod vlans=10-20 pools=macs prefixes=… peers=… enforce list=web
 //!   pool macs mac=02:00:00:00:00:01-02:00:00:00:00:09 quarantine=60        pool wwns wwn=…-…
 //!   template web updating vnic:eth0=prod,macs,mtu=9000,vlan=10,qos=gold vhba:hba0=fast,wwns
 //!   profile web-1 template=web vnic:eth1=prod,02:aa:00:00:00:01        (also listed-only mac:eth0=… wwns:hba0=…+…)
@@ -26,6 +27,7 @@ mod applications;
 mod line;
 mod operations;
 pub mod random;
+mod restrictions;
 
 use std::fmt::Write;
 

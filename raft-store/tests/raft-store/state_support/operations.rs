@@ -13,6 +13,7 @@ use twinrail_raft_store::state::{Former, Operation, ProfileSpec, State, TaskChan
 use super::adapters::{adapter_id, home_move, receipt, vhba, vhba_template, vnic, vnic_template};
 use super::applications::{application, labels, move_step};
 use super::line::{Line, name, parse};
+use super::restrictions::{access_list, entries, limits};
 
 pub fn parse_operation(verb: &str, words: &mut Line<'_>, state: &State) -> Operation {
     let if_match = words.etag();
@@ -108,12 +109,14 @@ fn parse_networks(verb: &str, words: &mut Line<'_>, state: &State, if_match: Opt
     match verb {
         "lan" => Operation::CreateLan(lan(words)),
         "update-lan" => Operation::UpdateLan { lan: lan(words), if_match },
-        "san" => Operation::CreateSan(SanSpec::plain(words.name(), san_uplinks(words))),
-        "update-san" => Operation::UpdateSan { san: SanSpec::plain(words.name(), san_uplinks(words)), if_match },
+        "san" => Operation::CreateSan(san(words)),
+        "update-san" => Operation::UpdateSan { san: san(words), if_match },
         "pool" => Operation::CreatePool(pool(words)),
         "update-pool" => Operation::UpdatePool { pool: pool(words), if_match },
         "qos" => Operation::CreateQosPolicy(qos(words)),
         "update-qos" => Operation::UpdateQosPolicy { policy: qos(words), if_match },
+        "list" => Operation::CreateAccessList(access_list(words)),
+        "update-list" => Operation::UpdateAccessList { list: access_list(words), if_match },
         "enforce" => Operation::EnforceQosPolicies,
         "speeds" => {
             Operation::RecordLinkSpeeds(words.pairs().into_iter().map(|(at, it)| (at.into(), parse(it))).collect())
@@ -295,7 +298,18 @@ fn speed(words: &mut Line<'_>) -> Option<u32> {
 }
 
 fn lan(words: &mut Line<'_>) -> Lan {
-    Lan { name: words.name(), port_mbps: speed(words), uplinks: uplinks(words), description: Default::default() }
+    Lan {
+        name: words.name(),
+        port_mbps: speed(words),
+        limits: limits(words),
+        uplinks: uplinks(words),
+        description: Default::default(),
+    }
+}
+
+fn san(words: &mut Line<'_>) -> SanSpec {
+    let allowed_wwn_pools = entries(&words.option("pools").unwrap_or_default());
+    SanSpec { allowed_wwn_pools, ..SanSpec::plain(words.name(), san_uplinks(words)) }
 }
 
 fn uplinks(words: &mut Line<'_>) -> BTreeMap<Name, String> {
@@ -379,7 +393,7 @@ fn profile(words: &mut Line<'_>) -> ProfileSpec {
 fn key(text: &str) -> ResourceKey {
     use ResourceKind::*;
     let (collection, resource) = text.split_once('/').expect("collection/name");
-    let kinds = [Director, Server, Lan, San, Pool, QosPolicy, Template, Profile, Failover];
+    let kinds = [Director, Server, Lan, San, Pool, QosPolicy, AccessList, Template, Profile, Failover];
     let kind = kinds.into_iter().find(|kind| kind.collection() == collection).expect("a collection");
     ResourceKey { kind, name: name(resource) }
 }

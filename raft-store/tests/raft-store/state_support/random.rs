@@ -219,6 +219,7 @@ fn networks() -> impl Strategy<Value = String> {
     prop_oneof![
         3 => (select(vec!["prod", "dev"]), uplinks.clone()).prop_map(|(lan, uplinks)| format!("update-lan {lan}{uplinks}")),
         1 => uplinks.prop_map(|uplinks| format!("update-san fast{uplinks}")),
+        1 => select(vec!["vlans=native,10", "pools=macs"]).prop_map(|limit| format!("update-lan prod {limit} d1=lan0 d2=lan0")),
         3 => select(pools).prop_map(str::to_owned),
         1 => select(deleted).prop_map(|key| format!("delete {key}")),
     ]

@@ -54,6 +54,7 @@ fn operations(params: &Params, names: &Names) -> Vec<Operation> {
         name: name("prod"),
         uplinks,
         port_mbps: None,
+        limits: Default::default(),
         description: Default::default(),
     }));
     let port: SanPort = "iscsi://192.0.2.7:3260/iqn.2026-11.net.example:array".parse().expect("a port");

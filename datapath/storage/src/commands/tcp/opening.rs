@@ -16,6 +16,7 @@ pub struct Opening {
     heard: Vec<u8>,
 }
 
+#[expect(clippy::large_enum_variant, reason = "it is returned, never stored")]
 pub enum Opened {
     NotYet,
     Open,

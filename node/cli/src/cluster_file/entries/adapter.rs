@@ -4,8 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 
 use serde::{Deserialize, Serialize};
-use twinrail_proto::domain::{AllowedMacs, HostAddress, LunNumber, MacAddress, Mtu, Name, ResourceKind, VlanId, Wwn};
-use twinrail_proto::grpc::convert::{reference, vhba_like, vnic_like};
+use twinrail_proto::domain::{
+    AllowedMacs, HostAddress, LunNumber, MacAddress, Mtu, Name, Prefix, ResourceKind, Restrictions, VlanId, Wwn,
+};
+use twinrail_proto::grpc::convert::{reference, vhba_like, vnic_like, write_restrictions};
 use twinrail_proto::grpc::v1;
 
 use super::{Pool, each, is_default, own, own_or_none, read, strange};
@@ -45,6 +47,14 @@ pub struct Vnic {
     #[serde(skip_serializing_if = "is_default")]
     #[serde(deserialize_with = "not_empty")]
     pub device_name: Option<String>,
+    #[serde(skip_serializing_if = "is_default")]
+    pub enforce_addresses: bool,
+    #[serde(skip_serializing_if = "is_default")]
+    pub allow_source: BTreeSet<Prefix>,
+    #[serde(skip_serializing_if = "is_default")]
+    pub peer: BTreeSet<MacAddress>,
+    #[serde(skip_serializing_if = "is_default")]
+    pub access_list: Option<Name>,
 }
 
 fn not_empty<'de, D: serde::Deserializer<'de>>(deserializer: D) -> Result<Option<String>, D::Error> {
@@ -66,7 +76,17 @@ impl Vnic {
             ip_pool,
             route,
             device_name,
+            enforce_addresses,
+            allow_source,
+            peer,
+            access_list,
         } = self;
+        let restrictions = Restrictions {
+            enforce_addresses: *enforce_addresses,
+            allowed_sources: allow_source.clone(),
+            peers: peer.clone(),
+            access_list: access_list.clone(),
+        };
         let trunk = Some(trunk).filter(|it| !it.is_empty());
         let number = |vlan: &VlanId| u32::from(vlan.get());
         Ok(v1::VnicTemplate {
@@ -77,6 +97,7 @@ impl Vnic {
             allowed_macs: allow_macs.words(),
             ip_pools: ip_pool.iter().map(|it| reference(ResourceKind::Pool, Some(it))).collect(),
             routes: route.iter().map(ToString::to_string).collect(),
+            restrictions: write_restrictions(&restrictions),
             device_name: device_name.clone().unwrap_or_default(),
             mac_pool: reference(ResourceKind::Pool, mac_pool.as_ref()),
         })
@@ -101,8 +122,20 @@ impl Vnic {
     }
 
     pub fn describe_template(template: &v1::VnicTemplate) -> Result<Self, Failure> {
-        let v1::VnicTemplate { lan, vlan, mtu, qos_policy, allowed_macs, ip_pools, routes, device_name, mac_pool } =
-            template;
+        let v1::VnicTemplate {
+            lan,
+            vlan,
+            mtu,
+            qos_policy,
+            allowed_macs,
+            ip_pools,
+            routes,
+            restrictions,
+            device_name,
+            mac_pool,
+        } = template;
+        let v1::Restrictions { enforce_addresses, allowed_sources, peers, access_list } =
+            restrictions.clone().unwrap_or_default();
         let id = |vlan: &u32| VlanId::try_from(*vlan).map_err(strange);
         let (vlan, trunk) = match vlan.as_ref().and_then(|v1::Vlan { mode }| mode.as_ref()) {
             None | Some(v1::vlan::Mode::Native(v1::vlan::Native {})) => (None, BTreeSet::new()),
@@ -122,6 +155,10 @@ impl Vnic {
             ip_pool: each(ip_pools, |it| own(it))?,
             route: each(routes, |it| read(it))?,
             device_name: Some(device_name.clone()).filter(|it| !it.is_empty()),
+            enforce_addresses,
+            allow_source: each(&allowed_sources, |it| read(it))?,
+            peer: each(&peers, |it| read(it))?,
+            access_list: own_or_none(&access_list)?,
         })
     }
 
@@ -140,6 +177,7 @@ impl Vnic {
             addresses,
             ip_pools,
             routes,
+            restrictions,
             device_name,
             home: _,
             etag: _,
@@ -147,8 +185,18 @@ impl Vnic {
         } = vnic.clone();
         let mac: MacAddress = read(&mac)?;
         let mac_pool = reference(ResourceKind::Pool, pool_of(mac, pools, |pool| &pool.mac_range).as_ref());
-        let settings =
-            v1::VnicTemplate { lan, vlan, mtu, qos_policy, allowed_macs, ip_pools, routes, device_name, mac_pool };
+        let settings = v1::VnicTemplate {
+            lan,
+            vlan,
+            mtu,
+            qos_policy,
+            allowed_macs,
+            ip_pools,
+            routes,
+            restrictions,
+            device_name,
+            mac_pool,
+        };
         let mut entry = Self::describe_template(&settings)?;
         entry.mac = Some(mac);
         entry.address = (!addresses.is_empty()).then(|| each(&addresses, |it| read(it))).transpose()?;

@@ -3,6 +3,7 @@
 //! Each entry has two conversions: `message` makes what the API takes, and `describe` reads what the API gives. Both
 //! name every field, without `..`, so that a new field does not compile until `export` and `apply` handle it.
 
+mod access_list;
 mod adapter;
 mod application;
 mod network;
@@ -16,6 +17,7 @@ use std::str::FromStr;
 use serde::{Deserialize, Deserializer, Serialize};
 use twinrail_proto::domain::{Description, Name};
 
+pub use access_list::AccessList;
 pub use adapter::{Vhba, Vnic};
 #[cfg(test)]
 pub use network::Disk;
@@ -34,6 +36,7 @@ pub struct ClusterFile {
     pub san: BTreeMap<Name, San>,
     pub pool: BTreeMap<Name, Pool>,
     pub qos: BTreeMap<Name, Qos>,
+    pub access_list: BTreeMap<Name, AccessList>,
     pub template: BTreeMap<Name, Template>,
     pub profile: BTreeMap<Name, Profile>,
 }

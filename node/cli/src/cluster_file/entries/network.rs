@@ -5,11 +5,14 @@ use std::net::ToSocketAddrs;
 use std::path::PathBuf;
 
 use serde::{Deserialize, Deserializer, Serialize};
-use twinrail_proto::domain::{LunNumber, Name, ResourceKind, SanError, SanFence, SanPort, Wwn, port_with_addresses};
-use twinrail_proto::grpc::convert::resource_name;
+use twinrail_proto::domain::{
+    LanLimits, LunNumber, MacAddress, Name, Prefix, ResourceKind, SanError, SanFence, SanPort, VlanSet, Wwn,
+    port_with_addresses,
+};
+use twinrail_proto::grpc::convert::{resource_name, write_lan_limits};
 use twinrail_proto::grpc::v1;
 
-use super::{each, is_default, own, read, strange};
+use super::{each, is_default, own, own_or_none, read, strange};
 use crate::bandwidth::Speed;
 use crate::cluster_file::values::{Block, Mask, Size, fence};
 use crate::failure::Failure;
@@ -26,11 +29,42 @@ pub struct Lan {
     pub uplink: BTreeMap<Name, String>,
     #[serde(skip_serializing_if = "is_default")]
     pub port_speed: Speed,
+    #[serde(skip_serializing_if = "is_default")]
+    pub allowed_vlans: VlanSet,
+    #[serde(skip_serializing_if = "is_default")]
+    pub allowed_mac_pools: BTreeSet<Name>,
+    #[serde(skip_serializing_if = "is_default")]
+    pub allowed_prefixes: BTreeSet<Prefix>,
+    #[serde(skip_serializing_if = "is_default")]
+    pub enforce_addresses: bool,
+    #[serde(skip_serializing_if = "is_default")]
+    pub peer: BTreeSet<MacAddress>,
+    #[serde(skip_serializing_if = "is_default")]
+    pub access_list: Option<Name>,
 }
 
 impl Lan {
     pub fn message(&self) -> v1::Lan {
-        let Self { port: _, uplink, port_speed, description } = self;
+        let Self {
+            port: _,
+            uplink,
+            port_speed,
+            allowed_vlans,
+            allowed_mac_pools,
+            allowed_prefixes,
+            enforce_addresses,
+            peer,
+            access_list,
+            description,
+        } = self.clone();
+        let limits = LanLimits {
+            allowed_vlans,
+            allowed_mac_pools,
+            allowed_prefixes,
+            enforce_addresses,
+            peers: peer,
+            access_list,
+        };
         let uplinks = uplink.iter().map(|(director, port)| v1::LanUplink {
             director: resource_name(ResourceKind::Director, director),
             port: port.clone(),
@@ -39,11 +73,12 @@ impl Lan {
             name: String::new(),
             uplinks: uplinks.collect(),
             port_mbps: port_speed.0,
+            limits: write_lan_limits(&limits),
             etag: String::new(),
             create_time: None,
             update_time: None,
             bandwidth: BTreeMap::new(),
-            description: description.clone(),
+            description,
         }
     }
 
@@ -52,16 +87,25 @@ impl Lan {
             name: _,
             uplinks,
             port_mbps,
+            limits,
             etag: _,
             create_time: _,
             update_time: _,
             bandwidth: _,
             description: text,
         } = lan;
+        let v1::LanLimits { allowed_vlans, allowed_mac_pools, allowed_prefixes, enforce_addresses, peers, access_list } =
+            limits.clone().unwrap_or_default();
         Ok(Self {
             description: text.clone(),
             port: None,
             port_speed: Speed(*port_mbps),
+            allowed_vlans: read(&allowed_vlans)?,
+            allowed_mac_pools: each(&allowed_mac_pools, |it| own(it))?,
+            allowed_prefixes: each(&allowed_prefixes, |it| read(it))?,
+            enforce_addresses,
+            peer: each(&peers, |it| read(it))?,
+            access_list: own_or_none(&access_list)?,
             uplink: each(uplinks, |v1::LanUplink { director, port }| Ok((own(director)?, port.clone())))?,
         })
     }
@@ -98,6 +142,8 @@ pub struct San {
     pub disk: BTreeMap<Name, Disk>,
     #[serde(skip_serializing_if = "is_default")]
     pub mask: BTreeSet<Mask>,
+    #[serde(skip_serializing_if = "is_default")]
+    pub allowed_wwn_pools: BTreeSet<Name>,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -161,6 +207,7 @@ impl San {
             data_digest,
             disk,
             mask,
+            allowed_wwn_pools,
             description,
         } = self;
         let Secrets { common, target, vhbas } = secrets;
@@ -196,6 +243,7 @@ impl San {
             data_digest: *data_digest,
             disks: disks.collect(),
             masks: masks.collect(),
+            allowed_wwn_pools: allowed_wwn_pools.iter().map(|pool| resource_name(ResourceKind::Pool, pool)).collect(),
             etag: String::new(),
             create_time: None,
             update_time: None,
@@ -216,6 +264,7 @@ impl San {
             data_digest,
             disks,
             masks,
+            allowed_wwn_pools,
             etag: _,
             create_time: _,
             update_time: _,
@@ -239,6 +288,7 @@ impl San {
             data_digest: *data_digest,
             disk: each(disks, |(name, it)| Ok((read(name)?, describe_disk(it))))?,
             mask: each(masks, describe_mask)?,
+            allowed_wwn_pools: each(allowed_wwn_pools, |pool| own(pool))?,
         })
     }
 }

@@ -12,7 +12,7 @@ use twinrail_proto::domain::{
 
 use crate::bandwidth::Speed;
 use crate::cluster_file::ClusterFile;
-use crate::cluster_file::entries::{Chap, Disk, Lan, Pool, Profile, Qos, San, Template, Vhba, Vnic};
+use crate::cluster_file::entries::{AccessList, Chap, Disk, Lan, Pool, Profile, Qos, San, Template, Vhba, Vnic};
 use crate::cluster_file::values::{Block, Mask, Quarantine, Range, Size};
 
 fn name() -> impl Strategy<Value = Name> {
@@ -54,8 +54,26 @@ fn vnic() -> impl Strategy<Value = Vnic> {
     };
     let address = of(btree_set((1u8..255).prop_map(|it| format!("10.0.0.{it}/24").parse().unwrap()), 0..3));
     let route = vec((0u8..).prop_map(|it| format!("10.{it}.0.0/16@10.0.0.1").parse().unwrap()), 0..3);
-    (parts.prop_map(vnic), address, vec(name(), 0..3), route, of(".{1,9}"))
-        .prop_map(|(vnic, address, ip_pool, route, device_name)| Vnic { address, ip_pool, route, device_name, ..vnic })
+    let vnic = (parts.prop_map(vnic), address, vec(name(), 0..3), route, of(".{1,9}"))
+        .prop_map(|(vnic, address, ip_pool, route, device_name)| Vnic { address, ip_pool, route, device_name, ..vnic });
+    (vnic, any::<bool>(), prefixes(), btree_set(mac(), 0..3), of(name())).prop_map(
+        |(vnic, enforce_addresses, allow_source, peer, access_list)| Vnic {
+            enforce_addresses,
+            allow_source,
+            peer,
+            access_list,
+            ..vnic
+        },
+    )
+}
+
+fn prefixes() -> impl Strategy<Value = std::collections::BTreeSet<twinrail_proto::domain::Prefix>> {
+    btree_set((0u8..).prop_map(|it| format!("10.{it}.0.0/16").parse().unwrap()), 0..3)
+}
+
+fn access_list() -> impl Strategy<Value = AccessList> {
+    let rule = any::<u16>().prop_map(|port| format!("allow in tcp from 10.0.0.0/8 port {port}").parse().unwrap());
+    vec(rule, 0..3).prop_map(|rule| AccessList { rule, description: String::new() })
 }
 
 fn recovery() -> impl Strategy<Value = Recovery> {
@@ -150,7 +168,13 @@ pub fn file() -> impl Strategy<Value = ClusterFile> {
         port,
         uplink,
         port_speed: Speed(speed * 500),
-        description: String::new(),
+        ..Lan::default()
+    });
+    let lan = (lan, vlan(), prefixes(), of(name())).prop_map(|(lan, vlan, allowed_prefixes, access_list)| Lan {
+        allowed_vlans: format!("native,{vlan}").parse().unwrap(),
+        allowed_prefixes,
+        access_list,
+        ..lan
     });
     let qos =
         (any::<[u32; 4]>(), "[!-~äß]{0,9}").prop_map(|([min_mbps, max_mbps, burst_kib, priority], description)| Qos {
@@ -172,7 +196,9 @@ pub fn file() -> impl Strategy<Value = ClusterFile> {
     let profile = profile.prop_map(|(template, vnic, vhba, it)| Profile { template, vnic, vhba, ..it });
     let networks = (btree_map(name(), lan, 0..3), btree_map(name(), san(), 0..3), btree_map(name(), pool(), 0..3));
     let others = (btree_map(name(), qos, 0..3), btree_map(name(), template, 0..3), btree_map(name(), profile, 0..3));
-    (networks, others).prop_map(|((lan, san, pool), (qos, template, profile))| ClusterFile {
+    let lists = btree_map(name(), access_list(), 0..3);
+    (networks, others, lists).prop_map(|((lan, san, pool), (qos, template, profile), access_list)| ClusterFile {
+        access_list,
         lan,
         san,
         pool,

@@ -41,7 +41,7 @@ impl Fake {
     }
 
     fn call(&mut self, call: Call) {
-        let Present { lans, sans, pools, qos_policies, templates, .. } = &mut self.present;
+        let Present { lans, sans, pools, qos_policies, access_lists, templates, .. } = &mut self.present;
         match call {
             Call::CreateLan(id, it) => created(lans, &id, v1::Lan { name: format!("lans/{id}"), ..it }),
             Call::UpdateLan(it) => updated(lans, &it.name.clone(), it),
@@ -53,6 +53,10 @@ impl Fake {
                 created(qos_policies, &id, v1::QosPolicy { name: format!("qosPolicies/{id}"), ..it });
             }
             Call::UpdateQosPolicy(it) => updated(qos_policies, &it.name.clone(), it),
+            Call::CreateAccessList(id, it) => {
+                created(access_lists, &id, v1::AccessList { name: format!("accessLists/{id}"), ..it });
+            }
+            Call::UpdateAccessList(it) => updated(access_lists, &it.name.clone(), it),
             Call::CreateTemplate(id, it) => {
                 created(templates, &id, v1::Template { name: format!("templates/{id}"), ..it });
             }
