@@ -127,10 +127,13 @@ struct {
 const volatile __u32 tunnel = 0;
 const volatile __u32 recording = 0;
 
-// The verifier of Linux 6.1 loses bounds in arithmetic of 32 bits, so an index is bounded last, in 64 bits.
+// The verifier of Linux 6.1 loses bounds in arithmetic of 32 bits, so an index is bounded last, in 64 bits. It also
+// loses them in a division, which only a power of two avoids.
 static __always_inline __u64 bounded(__u64 index, __u64 count)
 {
 	barrier_var(index);
+	if (count & (count - 1))
+		return index < count ? index : 0;
 	return index % count;
 }
 

@@ -71,10 +71,27 @@ static __always_inline bool parse_ipv4(struct __sk_buff *skb, struct packet *pac
 	return true;
 }
 
-static __always_inline bool is_extension(__u32 protocol)
+// A later fragment has no further headers.
+static __always_inline bool has_extension(struct packet *packet)
 {
-	return protocol == IPV6_HOP_BY_HOP || protocol == IPV6_ROUTING || protocol == IPV6_FRAGMENT ||
-	       protocol == IPV6_DESTINATION;
+	__u32 next = packet->protocol;
+	return !packet->fragment_offset &&
+	       (next == IPV6_HOP_BY_HOP || next == IPV6_ROUTING || next == IPV6_FRAGMENT || next == IPV6_DESTINATION);
+}
+
+static __always_inline bool skip_extension(struct __sk_buff *skb, struct packet *packet)
+{
+	if (packet->protocol == IPV6_ROUTING || !load_header(skb, packet, 8))
+		return false;
+	if (packet->protocol == IPV6_FRAGMENT) {
+		packet->is_fragmented = 1;
+		packet->fragment_offset = word_in(packet, 2) >> 3;
+		packet->at += 8;
+	} else {
+		packet->at += (packet->bytes[1] + 1) * 8;
+	}
+	packet->protocol = packet->bytes[0];
+	return true;
 }
 
 static __always_inline bool parse_ipv6(struct __sk_buff *skb, struct packet *packet)
@@ -88,19 +105,13 @@ static __always_inline bool parse_ipv6(struct __sk_buff *skb, struct packet *pac
 	packet->hops = packet->bytes[7];
 	packet->at += 40;
 	set_end(packet, word_in(packet, 4), 40);
-	for (int seen = 0; is_extension(packet->protocol) && !packet->fragment_offset; seen++) {
-		if (seen == IPV6_EXTENSIONS || packet->protocol == IPV6_ROUTING || !load_header(skb, packet, 8))
+	// The verifier of Linux 6.1 refuses the loop that the compiler would make.
+#pragma unroll
+	for (int seen = 0; seen < IPV6_EXTENSIONS; seen++) {
+		if (has_extension(packet) && !skip_extension(skb, packet))
 			return false;
-		if (packet->protocol == IPV6_FRAGMENT) {
-			packet->is_fragmented = 1;
-			packet->fragment_offset = word_in(packet, 2) >> 3;
-			packet->at += 8;
-		} else {
-			packet->at += (packet->bytes[1] + 1) * 8;
-		}
-		packet->protocol = packet->bytes[0];
 	}
-	return true;
+	return !has_extension(packet);
 }
 
 static __always_inline bool parse_ports(struct __sk_buff *skb, struct packet *packet)
@@ -121,6 +132,12 @@ static __always_inline bool parse_ports(struct __sk_buff *skb, struct packet *pa
 	return true;
 }
 
+static __always_inline bool is_group_message(struct packet *packet)
+{
+	__u8 first = *(__u8 *)packet->destination;
+	return packet->hops == 1 && (packet->version == 4 ? first >> 4 == 14 : first == 0xff);
+}
+
 static __always_inline bool parse_icmpv4_or_igmp(struct __sk_buff *skb, struct packet *packet)
 {
 	if (!load_header(skb, packet, 8))
@@ -128,7 +145,7 @@ static __always_inline bool parse_icmpv4_or_igmp(struct __sk_buff *skb, struct p
 	__u32 type = packet->bytes[0];
 	if (packet->protocol == IPPROTO_ICMP ? type == 5 || type == 9 : type == 0x11)
 		packet->flags = FROM_ROUTER;
-	if (packet->protocol == IPPROTO_IGMP && packet->hops == 1)
+	if (packet->protocol == IPPROTO_IGMP && is_group_message(packet))
 		packet->flags |= LINK_CONTROL | MAY_LACK_SOURCE;
 	return true;
 }
@@ -144,7 +161,7 @@ static __always_inline bool parse_icmpv6(struct __sk_buff *skb, struct packet *p
 		return false;
 	if (type == 130 || type == 134 || type == 137)
 		packet->flags = FROM_ROUTER;
-	if (is_discovery ? packet->hops == 255 : is_mld && packet->hops == 1)
+	if (is_discovery ? packet->hops == 255 : is_mld && is_group_message(packet))
 		packet->flags |= type == 136 ? LINK_CONTROL : LINK_CONTROL | MAY_LACK_SOURCE;
 	if (type != 136)
 		return true;

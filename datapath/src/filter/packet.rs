@@ -166,10 +166,15 @@ impl Packet {
         let is_igmp = self.protocol == IGMP;
         self.is_from_router =
             if is_igmp { kind == IGMP_QUERY } else { [REDIRECT, ROUTER_ADVERTISEMENT].contains(&kind) };
-        self.is_link_control = is_igmp && transport.hops == 1;
+        self.is_link_control = is_igmp && self.is_group_message(transport);
         self.may_lack_source = self.is_link_control;
         self.inspected += 1;
         Some(())
+    }
+
+    /// A remote sender can choose a hop limit that is 1 on arrival, so a unicast packet does not count.
+    fn is_group_message(&self, transport: &Transport<'_>) -> bool {
+        transport.hops == 1 && self.destination.is_some_and(|destination| destination.is_multicast())
     }
 
     /// The types are those of RFC 4861 and RFC 3810.
@@ -185,7 +190,7 @@ impl Packet {
             return None;
         }
         self.is_from_router = [MLD_QUERY, ROUTER_ADVERTISEMENT, REDIRECT].contains(&kind);
-        self.is_link_control = is_discovery && transport.hops == 255 || is_mld && transport.hops == 1;
+        self.is_link_control = is_discovery && transport.hops == 255 || is_mld && self.is_group_message(transport);
         self.may_lack_source = self.is_link_control && kind != NEIGHBOUR_ADVERTISEMENT;
         if kind == NEIGHBOUR_ADVERTISEMENT {
             self.target = Some(address::<16>(transport.bytes.first_chunk::<24>()?, 8));

@@ -49,7 +49,9 @@ fn is_understood(sample: &Sample) -> bool {
 fn is_link_control(sample: &Sample) -> bool {
     match sample.content {
         Content::Arp | Content::Other(0x8035) => true,
-        Content::Igmp { .. } | Content::Icmp { kind: 130..=132 | 143, .. } => sample.hops == 1,
+        Content::Igmp { .. } | Content::Icmp { kind: 130..=132 | 143, .. } => {
+            sample.hops == 1 && sample.destination.is_multicast()
+        }
         Content::Icmp { kind: 133..=137, .. } => sample.hops == 255,
         _ => false,
     }
