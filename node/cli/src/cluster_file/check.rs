@@ -33,9 +33,20 @@ pub fn referred(files: &[&ClusterFile]) -> BTreeMap<String, BTreeSet<String>> {
     let mut all: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
     for (place, kind, name) in files.iter().flat_map(|it| references(it)) {
         let resource = place.split(':').next().unwrap_or_default().to_owned();
-        all.entry(resource).or_default().insert(format!("{} {name}", kind.noun()));
+        all.entry(resource).or_default().insert(format!("{} {name}", section(kind)));
     }
     all
+}
+
+/// The name of the file's section for this kind, with which the names of steps begin.
+fn section(kind: ResourceKind) -> &'static str {
+    match kind {
+        ResourceKind::Lan => "lan",
+        ResourceKind::San => "san",
+        ResourceKind::QosPolicy => "qos",
+        ResourceKind::AccessList => "access_list",
+        other => other.noun(),
+    }
 }
 
 /// A reference's location in the file, and its target's type and name.
