@@ -451,7 +451,10 @@ mod tests {
         assert!(!is_main || !examples.is_empty(), "`{path}` has no examples");
         for example in examples {
             assert!(example.trim_start().starts_with(path), "`{path}` has an unrelated example: {example}");
-            let words = example.split_whitespace().take_while(|it| *it != ">");
+            let parts = example.split('\'').zip([false, true].into_iter().cycle());
+            let words = parts
+                .flat_map(|(part, is_quoted)| if is_quoted { vec![part] } else { part.split_whitespace().collect() });
+            let words = words.take_while(|it| *it != ">");
             if let Err(error) = Arguments::try_parse_from(words) {
                 panic!("{example}\n{error}");
             }

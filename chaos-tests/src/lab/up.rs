@@ -25,7 +25,8 @@ pub struct UpOptions {
 pub fn run(options: &UpOptions) -> Result<()> {
     let layout = if options.plain { Layout::default().plain() } else { Layout::default() };
     let rail_family = if options.ipv6 { RailFamily::V6 } else { RailFamily::V4 };
-    let mut lab = Lab::build(Layout { rail_mtu: options.rail_mtu.unwrap_or(layout.rail_mtu), rail_family, ..layout })?;
+    let rail_mtu = options.rail_mtu.unwrap_or(layout.rail_mtu);
+    let mut lab = Lab::build(Layout { rail_mtu, rail_family, separate_cas: true, ..layout })?;
     if options.cluster {
         lab.start_all()?;
     }

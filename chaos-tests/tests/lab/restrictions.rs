@@ -161,6 +161,10 @@ fn a_restricted_host_configures_itself_but_cannot_answer_for_another_address() -
             "lan update prod --enforce-addresses --allowed-prefixes 10.70.0.0/24,fd70::/64 --peer {host_mac}"
         ))?;
         cli.run(&format!("vnic update web-1/eth0 --allow-source {},fd70::5", card.address))?;
+        let shown = cli.run("vnic show web-1/eth0")?;
+        ensure!(shown.contains(&format!("peers: {host_mac}")), "the LAN's peers are not shown: {shown}");
+        let preview = cli.run("lan update prod --peer 02:00:00:00:00:01 --dry-run")?;
+        ensure!(preview.contains("existing connections may stop"), "{preview}");
         lab.script("s1", "ip address flush dev eth0; ip link set eth0 down; ip link set eth0 up")?;
         ensure!(lab.dhcp("s1", "eth0")? == card.address, "DHCP gave another address");
         lab.script("s1", &format!("ip address add {STOLEN_ADDRESS}/32 dev eth0"))?;
@@ -210,6 +214,12 @@ fn a_server_admin_cannot_lift_a_limit() -> Result<()> {
         ] {
             remote.must_fail(&format!("{line} {user}"), words)?;
         }
+
+        // A cluster file can widen a limit and use it.
+        let file = lab.run_dir().join("cluster.toml");
+        std::fs::write(&file, root.run("export")?.replace("10-20,30", "10-21,30").replace("vlan = 10", "vlan = 21"))?;
+        root.run(&format!("apply -f {}", file.display()))?;
+        ensure!(root.json("vnic show shop/www")?["vlan"]["access"] == 21, "the file was not applied");
         Ok(())
     })
 }

@@ -58,6 +58,8 @@ const EXAMPLES: &[(&str, &str)] = &[
     ("web", "--listen 0.0.0.0 --host ui.example --tls-cert ui.crt --tls-key ui.key"),
     ("web login", "https://ui.example:7480 --user anna"),
     ("qos create", "db --min 2Gbps --max 5Gbps"),
+    ("access-list create", "web --rule 'allow in tcp port 443' --rule 'allow out tcp established'"),
+    ("access-list update", "web --rule 'allow in tcp from 10.0.0.0/8' --rule 'allow out'"),
     ("qos update", "db --max 0"),
     ("qos enforce", "--dry-run"),
     ("template create", "web --vnic eth0,lan=prod,mac-pool=macs,vlan=10"),

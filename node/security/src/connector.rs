@@ -25,7 +25,10 @@ impl<T: AsyncRead + AsyncWrite + Send + Unpin> Stream for T {}
 /// The peer responded, but is not a director of this cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum HandshakeError {
-    #[error("its certificate is from another CA: it belongs to another cluster, or one side has lost its CA files")]
+    #[error(
+        "its certificate is from another CA: it belongs to another cluster, one side has lost its CA files, or a forced \
+         rotation of the CA has locked this side out"
+    )]
     OtherAuthority,
     #[error("it does not use TLS: its configuration has no [security] section, or has `insecure = true`")]
     Open,

@@ -63,6 +63,7 @@ impl Credentials {
     /// Writes all three files. The certificates are in PEM. `authority` is the CA, followed by its issuers.
     pub fn create(folder: &Path, authority: &str, key: PrivateKey, certificate: &str) -> Result<Self, SecurityError> {
         let created = Self::new(folder, read_authorities(authority)?, key, certificate)?;
+        files::write(folder, files::CA_CERTIFICATE, authority.as_bytes())?;
         created.save()?;
         files::write(folder, files::KEY, created.key.0.serialize_pem().as_bytes())?;
         Ok(created)

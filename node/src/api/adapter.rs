@@ -177,6 +177,7 @@ impl Api {
         self.explain_homeless(device, network);
         self.add_traffic(id, home, device).await;
         if T::KIND == AdapterKind::Vnic {
+            self.add_lan_restrictions(device, network);
             self.add_drops(id, home, device).await;
         }
         if let Some(vhba) = T::as_vhba(&mut message) {

@@ -1,8 +1,8 @@
 //! The rotation of the CA: its request and its status.
 
 use tonic::Status;
-use twinrail_proto::domain::CaStep;
-use twinrail_proto::grpc::convert::timestamp;
+use twinrail_proto::domain::{CaStep, ResourceKind};
+use twinrail_proto::grpc::convert::{resource_name, timestamp};
 use twinrail_proto::grpc::v1;
 use twinrail_raft_store::state::{CaChange, Operation, State};
 
@@ -48,6 +48,11 @@ pub(super) fn write_ca_rotation(state: &State) -> Option<v1::CaRotation> {
         step: step.into(),
         waiting_for: state.awaited_by_ca_rotation().iter().map(|(name, _)| name.to_string()).collect(),
         locked_out: state.locked_out_by_ca_rotation().iter().map(ToString::to_string).collect(),
+        removed_directors: rotation
+            .removed_directors
+            .iter()
+            .map(|name| resource_name(ResourceKind::Director, name))
+            .collect(),
         start_time: Some(timestamp(rotation.started)),
         end_time: rotation.finished.map(timestamp),
     })

@@ -2,7 +2,9 @@
 //! from the homes of vHBAs.
 
 use twinrail_proto::domain::{AdapterId, AdapterKind, Name, Profile, Rail, ResourceKey, ResourceKind};
-use twinrail_proto::grpc::convert::{Path, Problems, adapter_name, etag, parse_reference, resource_name};
+use twinrail_proto::grpc::convert::{
+    Path, Problems, adapter_name, etag, parse_reference, resource_name, write_restrictions,
+};
 use twinrail_proto::grpc::internal::v1 as internal;
 use twinrail_proto::grpc::v1;
 use twinrail_proto::grpc::v1::Reason;
@@ -79,6 +81,15 @@ impl Api {
         let pending = profile.binding.as_mut().filter(|it| it.pending);
         if let Some((binding, name)) = pending.zip(parse(ResourceKind::Profile, &profile.name)) {
             binding.blockers = self.cluster.blockers_of(&name, head.deadline()).await;
+        }
+    }
+
+    /// Adds what a vNIC's LAN requires of it.
+    pub(crate) fn add_lan_restrictions(&self, device: &mut Option<v1::Device>, lan: &str) {
+        let state = self.cluster.local_state();
+        let lan = parse(ResourceKind::Lan, lan).and_then(|name| state.lans().get(&name));
+        if let Some((device, lan)) = device.as_mut().zip(lan) {
+            device.lan_restrictions = write_restrictions(&lan.value.limits.restrictions());
         }
     }
 

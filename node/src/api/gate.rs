@@ -8,7 +8,7 @@ use axum::response::Response;
 use tokio::time::Instant;
 use tonic::Status;
 use twinrail_proto::domain::Role;
-use twinrail_security::{Kind, SessionToken, now};
+use twinrail_security::{Authority, Kind, SessionToken, now};
 
 use super::permissions::{Need, need};
 use super::status;
@@ -86,8 +86,10 @@ fn method(path: &str) -> &str {
 /// A call with a session token never has more rights than the token's user, whatever its connection proves.
 async fn admit_session(cluster: &Cluster, caller: &Caller, token: &str, path: &str) -> Result<Admitted, Status> {
     let keys = cluster.keys().ok().filter(|_| !matches!(caller.proof, Proof::Nothing));
-    let token = keys.and_then(|it| it.authorities().trusted().find_map(|ca| SessionToken::verify(token, ca, now())));
-    let Some(SessionToken { principal, key, .. }) = token.filter(|it| cluster.is_of_this(&it.principal)) else {
+    let verify = |ca: &Authority| Some((SessionToken::verify(token, ca, now())?, ca.fingerprint()));
+    let token = keys.and_then(|it| it.authorities().trusted().find_map(|ca| verify(ca)));
+    let Some((SessionToken { principal, key, .. }, signer)) = token.filter(|(it, _)| cluster.is_of_this(&it.principal))
+    else {
         cluster.security().count(Refusal::Unauthenticated);
         return Err(status::unauthenticated("the session token is invalid or has expired: log in again".to_owned()));
     };
@@ -96,7 +98,8 @@ async fn admit_session(cluster: &Cluster, caller: &Caller, token: &str, path: &s
         Need::Nothing => &Role::ALL,
         Need::UserKey => return Err(status::denied("this call requires a user certificate".to_owned())),
     };
-    let admitted = check(cluster, Permit { user: principal.name.clone(), key, roles: roles.to_vec() }).await;
+    let permit = Permit { user: principal.name.clone(), key, roles: roles.to_vec(), session_ca: Some(signer) };
+    let admitted = check(cluster, permit).await;
     if admitted.is_err() {
         cluster.note_refusal(format!("user {}", principal.name), method(path)).await;
     }
@@ -123,7 +126,8 @@ async fn admit_certified(cluster: &Cluster, caller: &Certified, need: Need, path
             )));
         }
         (Kind::User, _) => {
-            match check(cluster, Permit { user: principal.name.clone(), key, roles: roles.to_vec() }).await {
+            let permit = Permit { user: principal.name.clone(), key, roles: roles.to_vec(), session_ca: None };
+            match check(cluster, permit).await {
                 Ok(admitted) => {
                     cluster.confirm_certificate(&caller.certificate).await;
                     return Ok(admitted);

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use super::{DirectorId, KeyId, UnixMillis};
+use super::{DirectorId, KeyId, Name, UnixMillis};
 
 /// A step begins when all members that it concerns have completed the one before, so that neither end of a connection
 /// ever uses a CA that the other does not trust.
@@ -61,6 +61,8 @@ pub struct CaRotation {
     pub keys: BTreeMap<KeyId, CaStep>,
     /// The servers and users that had no new certificate when the directors switched. They cannot connect any more.
     pub left_behind: Vec<KeyId>,
+    /// The directors that were removed during the rotation. They may have the new key.
+    pub removed_directors: Vec<Name>,
 }
 
 impl CaRotation {

@@ -47,6 +47,16 @@ impl Restrictions {
 }
 
 impl LanLimits {
+    /// What the LAN requires of the frames of all its vNICs.
+    pub fn restrictions(&self) -> Restrictions {
+        Restrictions {
+            enforce_addresses: self.enforce_addresses,
+            allowed_sources: BTreeSet::new(),
+            peers: self.peers.clone(),
+            access_list: self.access_list.clone(),
+        }
+    }
+
     pub fn is_empty(&self) -> bool {
         *self == Self::default()
     }
@@ -95,6 +105,9 @@ impl FromStr for VlanSet {
     type Err = VlanSetError;
 
     fn from_str(text: &str) -> Result<Self, VlanSetError> {
+        if text.trim().eq_ignore_ascii_case("any") {
+            return Ok(Self::default());
+        }
         let entries = text.split(',').map(str::trim).filter(|entry| !entry.is_empty());
         let mut set = Self::default();
         let mut ranges = Vec::new();
@@ -149,7 +162,7 @@ mod tests {
     fn vlans_are_sorted_and_merged() {
         let read = |text: &str| text.parse::<VlanSet>().map(|set| set.to_string());
         assert_eq!(read("30, 15 - 20,Native,10-16,21,").unwrap(), "native,10-21,30");
-        assert_eq!(read(" ").unwrap(), "");
+        assert_eq!([" ", "Any"].map(|all| read(all).unwrap()), ["", ""]);
         for bad in ["0", "4095", "20-10", "10 20", "1-2-3"] {
             assert_eq!(read(bad), Err(VlanSetError::Entry(bad.to_owned())));
         }

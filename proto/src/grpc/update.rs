@@ -333,7 +333,7 @@ mod tests {
             };
             lines.push(format!("{}: {}\n  never {}", resource.name(), fields(true), fields(false)));
         }
-        assert_eq!(lines.len(), 12);
+        assert_eq!(lines.len(), 13);
         insta::assert_snapshot!(lines.join("\n"));
     }
 

@@ -75,6 +75,13 @@ impl State {
     }
 
     pub(super) fn commit_ca_change(&mut self, command: &Command) {
+        if let (Operation::DeleteDirector { name, .. }, Some(rotation)) =
+            (&command.operation, &mut self.record.ca_rotation)
+            && rotation.finished.is_none()
+            && !rotation.removed_directors.contains(name)
+        {
+            rotation.removed_directors.push(name.clone());
+        }
         let Operation::ChangeCa(change) = &command.operation else { return };
         let now = self.last_at();
         let awaited = matches!(change, CaChange::Advance { .. }).then(|| self.awaited_by_ca_rotation());
@@ -91,6 +98,7 @@ impl State {
                     finished: None,
                     directors: Default::default(),
                     keys: Default::default(),
+                    removed_directors: Vec::new(),
                     left_behind: last.take().map(|last| last.left_behind).unwrap_or_default(),
                 });
             }

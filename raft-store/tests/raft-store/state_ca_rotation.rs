@@ -78,3 +78,16 @@ fn a_rotation_can_be_resumed_but_only_cancelled_in_its_first_step() {
     assert!(rotation.accepts(CaChange::Begin { fingerprint: "new".into(), force: true }));
     assert!(rotation.completes(CaStep::Reissue, &DIRECTORS));
 }
+
+#[test]
+fn a_director_that_is_removed_during_a_rotation_is_listed_until_the_next() {
+    let mut rotation = Rotation::begin(true);
+    rotation.0.run("delete-director d2");
+    for step in CaStep::ALL {
+        assert!(rotation.completes(step, &DIRECTORS[..1]));
+    }
+    let removed = |rotation: &Rotation| rotation.0.state.last_ca_rotation().unwrap().removed_directors.len();
+    assert_eq!(removed(&rotation), 1);
+    assert!(rotation.accepts(CaChange::Begin { fingerprint: "next".into(), force: false }));
+    assert_eq!(removed(&rotation), 0);
+}

@@ -41,7 +41,6 @@ fn no_command_puts_an_adapter_outside_the_limits() {
         ("vnic a/eth1 edge,macs,vlan=10,address=10.0.1.5/24", "outside the allowed prefixes"),
         ("vnic a/eth1 edge,macs,vlan=10,sources=10.0.0.0/23", "outside the allowed prefixes"),
         ("profile b template=u", "outside the allowed prefixes"),
-        ("profile b template=t mac:eth0=02:aa:00:00:00:01", "outside the allowed pools macs"),
         ("update-template t updating vnic:eth0=edge,macs,vlan=9", "allowed VLANs are 10-20"),
         ("vhba a/hba1 fast,hosts", "outside the allowed pools wwns"),
         ("vhba a/hba1 fast,50:00:00:00:00:00:09:01+50:00:00:00:00:00:00:08", "outside the allowed pools wwns"),

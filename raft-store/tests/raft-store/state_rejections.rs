@@ -166,6 +166,10 @@ const BINDINGS: &[Case] = &[
     case!(STORED, "homes db/hba0=d3" => FailedPrecondition, "DIRECTOR_UNFIT", None, Some("directors/d3"), "sans/fast"),
     case!("update-director d2 id=2 drained\nprofile web-1 template=web\nbind web-1 s1 eth0=d1", "homes web-1/eth0=d2" =>
         FailedPrecondition, "DIRECTOR_UNFIT", None, Some("directors/d2"), "drained"),
+    case!("lan edge vlans=10", "profile p vnic:a=edge,macs" => FailedPrecondition, "NOT_ALLOWED_ON_NETWORK", None,
+        Some("lans/edge"), "profiles/p/vnics/a"),
+    case!(WEB, "update-lan dev vlans=11" => FailedPrecondition, "ADAPTERS_EXCLUDED", None, None, "profiles/web-1/vnics/eth1"),
+    case!("", "cancel-ca" => FailedPrecondition, "CA_ROTATION_REFUSED", None, None, "no rotation"),
     case!("grace 1h", "delete-director d2" => FailedPrecondition, "DIRECTOR_HAS_GRACE", None, Some("directors/d2"),
         "confirm-off d2"),
     case!(BOUND, "delete-director d1" => FailedPrecondition, "DIRECTOR_IS_HOME", None, Some("directors/d1"), "and 1 more"),

@@ -5,17 +5,21 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use serde_json::Value;
+use tonic::{Code, Request, Status};
 use twinrail_chaos_tests::consistency::running::RunningLoad;
 use twinrail_chaos_tests::lab::scenario::{Scenario, flowed_on};
 use twinrail_chaos_tests::lab::security::{ca_folder, ca_folder_of};
 use twinrail_chaos_tests::lab::storage::{PROFILE, VHBA, add_array};
-use twinrail_chaos_tests::lab::{Cli, Lab, Layout};
+use twinrail_chaos_tests::lab::{Cli, Lab, Layout, api};
 use twinrail_chaos_tests::measure::clock;
 use twinrail_proto::domain::CaStep;
+use twinrail_proto::grpc::v1;
+use twinrail_proto::grpc::v1::event_service_client::EventServiceClient;
+use twinrail_proto::grpc::v1::token_service_client::TokenServiceClient;
 use twinrail_security::{Authorities, Authority, Credentials};
 
 use super::{configuration, token_file};
-use crate::harness::{with_cards, with_traffic};
+use crate::harness::{in_lab, with_cards, with_traffic};
 use crate::steps::lose_store;
 
 const WITHIN: Duration = Duration::from_secs(30);
@@ -99,10 +103,12 @@ fn a_rotation_outlasts_restarts_and_an_earlier_backup_restores() -> Result<()> {
         let (cli, run) = (lab.cli("d1")?, lab.run_dir().display().to_string());
         let as_anna = format!("lan list --credentials {}", lab.create_user("d1", "anna", "viewer")?.display());
         cli.run(&format!("cluster backup {run}/backup --config {}", configuration(lab, "d1")))?;
+        let preview = cli.run("cluster rotate-ca --force --dry-run")?;
+        ensure!(preview.contains("would begin") && preview.contains("locked out"), "{preview}");
         lab.stop("s2")?;
         lab.kill("d3")?;
         cli.must_fail("cluster rotate-ca --force --timeout 3s", "directors/d3")?;
-        ensure!(cli.run("problem list")?.contains("rotation"), "the unfinished rotation is not listed");
+        cli.wait_until("problem list", WITHIN, |list| list.to_string().contains("CA_ROTATION_UNFINISHED"))?;
         ["d1", "d2"].into_iter().try_for_each(|name| lab.kill(name))?;
         ["d1", "d2", "d3"].into_iter().try_for_each(|name| lab.start(name))?;
         let locked_out = wait_for_the_end(&cli)?["caRotation"]["lockedOut"].clone();
@@ -128,5 +134,42 @@ fn a_rotation_outlasts_restarts_and_an_earlier_backup_restores() -> Result<()> {
         ensure!(restored.contains("keeps its present one"), "{restored}");
         lab.start_directors()?.run("vnic create web-1/eth7 --lan prod --mac-pool macs")?;
         lab.wait_for_device("s1", "eth7")
+    })
+}
+
+#[test]
+fn sessions_and_login_tokens_end_with_the_old_ca() -> Result<()> {
+    in_lab(Layout { separate_cas: true, ..Layout::one_director(0) }, |lab| {
+        let remote = lab.start_directors()?.with_endpoint(&lab.endpoint("d1")?);
+        let anna = lab.create_user("d1", "anna", "cluster-admin")?;
+        let address = lab.api_address("d1")?;
+        lab.api("d1")?.run(async |_| {
+            let channel = api::connect(address, Some(&anna)).await?;
+            let create = async || {
+                let created = TokenServiceClient::new(channel.clone())
+                    .create_login_token(v1::CreateLoginTokenRequest::default())
+                    .await?;
+                let secret = created.into_inner().token.context("there is no token")?.secret;
+                anyhow::Ok(v1::RedeemLoginTokenRequest { secret })
+            };
+            let mut tokens = TokenServiceClient::new(channel.clone());
+            let session = tokens.redeem_login_token(create().await?).await?.into_inner().secret;
+            let unused = create().await?;
+            let mut watch = Request::new(v1::WatchRequest::default());
+            watch.metadata_mut().insert("authorization", format!("Bearer {session}").parse()?);
+            let mut events = EventServiceClient::new(channel.clone()).watch(watch).await?.into_inner();
+
+            let rotate = format!("cluster rotate-ca --credentials {}", anna.display());
+            tokio::task::spawn_blocking(move || remote.run(&rotate)).await??;
+            let end = async {
+                while events.message().await?.is_some() {}
+                Ok::<_, Status>(())
+            };
+            let ended = tokio::time::timeout(WITHIN, end).await.context("the session's watch continues")?;
+            ensure!(ended.as_ref().is_err_and(|status| status.message().contains("CA was replaced")), "{ended:?}");
+            let refusal = tokens.redeem_login_token(unused).await.err().map(|status| status.code());
+            ensure!(refusal == Some(Code::Unauthenticated), "the login token gets {refusal:?}");
+            Ok(())
+        })
     })
 }

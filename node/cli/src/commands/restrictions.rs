@@ -1,6 +1,7 @@
 //! The options and the display of a vNIC's restrictions, and of a LAN's limits.
 
 use clap::Args;
+use clap::builder::NonEmptyStringValueParser;
 use comfy_table::Table;
 use twinrail_proto::domain::ResourceKind;
 use twinrail_proto::grpc::v1;
@@ -59,7 +60,7 @@ impl RestrictionOptions {
 #[derive(Args, Debug)]
 pub struct LimitOptions {
     /// VLANs that vNICs may use, such as native,10-20,30, or `any`.
-    #[arg(long, value_name = "VLANS")]
+    #[arg(long, value_name = "VLANS", value_parser = NonEmptyStringValueParser::new())]
     allowed_vlans: Option<String>,
     /// Pools in which all MAC addresses of vNICs must be, or `any` (comma-separated).
     #[arg(long, value_name = "POOLS", value_delimiter = ',')]
@@ -122,6 +123,11 @@ pub fn restriction_facts(restrictions: Option<&v1::Restrictions>) -> Facts {
         ("peers", peers.join(", ")),
         ("access list", short_or_empty(access_list)),
     ])
+}
+
+pub fn lan_restriction_facts(device: &v1::Device) -> impl Iterator<Item = (&'static str, String)> {
+    let facts = restriction_facts(device.lan_restrictions.as_ref());
+    facts.into_iter().map(|(label, value)| ("required by its LAN", format!("{label}: {value}")))
 }
 
 pub fn limit_facts(limits: Option<&v1::LanLimits>) -> Facts {

@@ -13,7 +13,7 @@ use super::user::follow_ca_rotation;
 use crate::Format;
 use crate::failure::Failure;
 use crate::output::print_json;
-use crate::session::{Session, act, send};
+use crate::session::{Session, send};
 use crate::text::time;
 
 const POLL: Duration = Duration::from_millis(250);
@@ -34,19 +34,49 @@ impl RotateCa {
     pub async fn run(self, session: &Session) -> Result<(), Failure> {
         let ca_pem = self.ca_dir.as_deref().map(read_ca).transpose()?.unwrap_or_default();
         let (force, cancel) = (session.force(), self.cancel);
-        if cancel || session.dry_run() {
-            let done = if cancel { "cancelled" } else { "the rotation begins" };
-            act!(session, cluster.rotate_ca(RotateCaRequest { ca_pem, force, cancel }), done);
-            return Ok(());
-        }
         let response = send!(session, cluster.rotate_ca(RotateCaRequest { ca_pem, force, cancel }));
-        let rotation = follow(session, response.outcome.map_or(0, |outcome| outcome.revision)).await?;
+        let (text, json) = if session.dry_run() {
+            (format!("dry run: {}", preview(&cluster(session).await?, force, cancel)), to_json(&response))
+        } else if cancel {
+            ("the rotation was cancelled".to_owned(), to_json(&response))
+        } else {
+            let rotation = follow(session, response.outcome.map_or(0, |outcome| outcome.revision)).await?;
+            (format!("{}. Take a new backup now.", describe(&rotation)), to_json(&rotation))
+        };
         match session.format() {
-            Format::Table => println!("{}. Take a new backup now.", describe(&rotation)),
-            _ => print_json(&to_json(&rotation)),
+            Format::Table => println!("{text}"),
+            _ => print_json(&json),
         }
         Ok(())
     }
+}
+
+async fn cluster(session: &Session) -> Result<v1::Cluster, Failure> {
+    Ok(session.cluster().get_cluster(session.ask(v1::GetClusterRequest::default())).await?.into_inner())
+}
+
+fn preview(cluster: &v1::Cluster, force: bool, cancel: bool) -> String {
+    let action = match cluster.ca_rotation.as_ref().filter(|rotation| rotation.end_time.is_none()) {
+        _ if cancel => "the rotation would be cancelled".to_owned(),
+        Some(rotation) => format!("the rotation would continue with {}", describe(rotation)),
+        None => "a rotation of the CA would begin".to_owned(),
+    };
+    let lockout = ". Users that have not followed, and servers that are off, would be locked out";
+    action + if force && !cancel { lockout } else { "" }
+}
+
+fn advice(rotation: &v1::CaRotation) -> String {
+    let hints = [
+        ("directors/", " Start the directors, or remove those that are lost."),
+        ("servers/", " A running server needs an agent of this release, and a device daemon that responds."),
+        ("users/", " A user follows by running any command."),
+    ];
+    let waits_for = |prefix: &str| rotation.waiting_for.iter().any(|name| name.starts_with(prefix));
+    let mut text: String = hints.into_iter().filter(|(prefix, _)| waits_for(prefix)).map(|(_, hint)| hint).collect();
+    if waits_for("servers/") || waits_for("users/") {
+        text += " To lock out users, and servers that are off, repeat this command with --force.";
+    }
+    text
 }
 
 fn read_ca(folder: &Path) -> Result<String, Failure> {
@@ -64,7 +94,7 @@ async fn follow(session: &Session, begun_at: u64) -> Result<v1::CaRotation, Fail
     let deadline = Instant::now() + if session.has_own_timeout() { session.timeout() } else { WAIT };
     let mut last = v1::CaRotation::default();
     while Instant::now() < deadline {
-        let cluster = session.cluster().get_cluster(session.ask(v1::GetClusterRequest::default())).await?.into_inner();
+        let cluster = cluster(session).await?;
         if cluster.revision >= begun_at {
             let rotation = cluster.ca_rotation.ok_or(Failure::Stopped("the rotation was cancelled".to_owned()))?;
             follow_ca_rotation(session).await;
@@ -79,9 +109,9 @@ async fn follow(session: &Session, begun_at: u64) -> Result<v1::CaRotation, Fail
         tokio::time::sleep(POLL).await;
     }
     Err(Failure::NotInForce(format!(
-        "{}. The directors continue by themselves, and `twinrail cluster show` has the progress. A user follows by \
-         running any command. To lock out users and servers that are off, repeat this command with --force",
-        describe(&last)
+        "{}. The directors continue by themselves, and `twinrail cluster show` has the progress.{}",
+        describe(&last),
+        advice(&last)
     )))
 }
 
@@ -104,6 +134,12 @@ pub fn describe(rotation: &v1::CaRotation) -> String {
         if !names.is_empty() {
             text += &format!("; {label} {}", names.join(", "));
         }
+    }
+    if !rotation.removed_directors.is_empty() {
+        let removed = rotation.removed_directors.join(", ");
+        text += &format!(
+            "; REPLACE IT AGAIN, because a director that was removed meanwhile may have the new key: {removed}"
+        );
     }
     text
 }

@@ -11,7 +11,7 @@ use twinrail_proto::grpc::convert::vnic_like;
 use twinrail_proto::grpc::v1;
 
 use super::adapter::{AdapterCommand, AdapterOptions, device, epoch};
-use super::restrictions::{RestrictionOptions, drop_facts, restriction_facts, rule_part};
+use super::restrictions::{RestrictionOptions, drop_facts, lan_restriction_facts, restriction_facts, rule_part};
 use super::traffic::traffic_facts;
 use super::verbs::Content;
 use crate::failure::Failure;
@@ -284,6 +284,7 @@ impl Readable for v1::Vnic {
         facts.extend(self.routes.iter().map(|it| ("route", it.clone())));
         facts.extend((!self.allowed_macs.is_empty()).then(|| ("further MACs", self.allowed_macs.join(", "))));
         facts.extend(restriction_facts(self.restrictions.as_ref()));
+        facts.extend(self.device.iter().flat_map(lan_restriction_facts));
         facts.extend(self.device.iter().flat_map(|it| &it.carrier).flat_map(datapath_facts));
         facts.extend(traffic_facts(self.device.as_ref(), ["sending", "receiving"]));
         facts.extend(self.device.iter().flat_map(drop_facts));

@@ -78,6 +78,7 @@ impl Query {
 
     /// Checks the caller's role each time, so that a watch ends when its user is deleted.
     async fn run(&self) -> Result<v1::ProblemList, Status> {
+        self.head.permit().map(|permit| self.api.cluster.permits(permit)).transpose().map_err(status::of_call)?;
         let state = self.api.read(&self.head, true).await?;
         let mut list = self.api.cluster.problem_list(&state, self.with_cleared);
         if let Some(profile) = &self.profile {

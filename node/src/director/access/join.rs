@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 use tonic::{Request, Response, Status};
-use twinrail_proto::domain::Name;
+use twinrail_proto::domain::{CaStep, Name};
 use twinrail_proto::grpc::internal::v1::join_service_server::JoinService;
 use twinrail_proto::grpc::internal::v1::{JoinRequest, JoinResponse};
 use twinrail_raft_store::state::Operation;
@@ -90,6 +90,13 @@ impl JoinEndpoint {
     }
 
     async fn admit_director(&self, keys: &Keys, token: &Token, entry: &str) -> Result<JoinResponse, Status> {
+        // A director that has only one of the two CAs would give the servers keys that the others do not use yet.
+        if keys.authorities().step() == CaStep::Switch {
+            return Err(Status::permission_denied(
+                "the cluster's CA is being replaced; join when `twinrail cluster show` says that this is complete. If the \
+                 rotation waits for this director, remove it first",
+            ));
+        }
         let (ends, maker) = keys.unspent_tokens.lock().remove(&token.id).ok_or_else(|| {
             Status::permission_denied(
                 "this token was already used; create a new one with `twinrail token create --director NAME`",

@@ -27,6 +27,10 @@ impl Logins {
         (text, ends)
     }
 
+    pub fn revoke_all(&self) {
+        self.0.lock().clear();
+    }
+
     pub fn redeem(&self, text: &str, now: Seconds) -> Option<Login> {
         let (secret, mut unused) = (Secret::of(text), self.0.lock());
         let at = unused.iter().position(|it| it.secret == secret && it.ends >= now)?;
@@ -43,7 +47,8 @@ mod tests {
     #[test]
     fn only_the_newest_token_of_a_user_works_once_and_in_time() {
         let logins = Logins::default();
-        let user = Permit { user: Name::new("anna").unwrap(), key: KeyId([1; 16]), roles: Vec::new() };
+        let user =
+            Permit { user: Name::new("anna").unwrap(), key: KeyId([1; 16]), roles: Vec::new(), session_ca: None };
         let [(older, _), (newer, ends)] = [0, 0].map(|now| logins.create(user.clone(), None, now));
         let attempts = [(&older, 0), (&newer, ends + 1), (&newer, ends), (&newer, ends)];
         assert_eq!(attempts.map(|(text, now)| logins.redeem(text, now).is_some()), [false, false, true, false]);

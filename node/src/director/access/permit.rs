@@ -4,6 +4,7 @@
 use serde::{Deserialize, Serialize};
 use twinrail_proto::domain::{KeyId, Name, Role, User};
 use twinrail_raft_store::state::State;
+use twinrail_security::Fingerprint;
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Permit {
@@ -12,6 +13,9 @@ pub struct Permit {
     pub key: KeyId,
     /// One of them is enough.
     pub roles: Vec<Role>,
+    /// The CA that signed the caller's session token. Only the director that received the call checks it.
+    #[serde(skip)]
+    pub session_ca: Option<Fingerprint>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
@@ -20,6 +24,8 @@ pub enum Denial {
     Revoked(Name),
     #[error("permission denied: user '{user}' needs one of the roles {}", words(needs))]
     Role { user: Name, needs: Vec<Role> },
+    #[error("the session was revoked, because the cluster's CA was replaced: log in again")]
+    RetiredCa,
 }
 
 fn words(roles: &[Role]) -> String {

@@ -95,13 +95,13 @@ impl Cluster {
         Ok(begin(new).await)
     }
 
-    /// Records that a user has a certificate from the new CA, if the rotation does not know that yet.
+    /// Records that a user or server has a certificate from the new CA, if the rotation does not know that yet.
     pub(crate) async fn confirm_certificate(&self, certificate: &Certificate) {
         let key = certificate.key.id();
         let Some(new) = self.local_state().ca_unconfirmed_for(key).map(str::to_owned) else { return };
         let is_new = |newest: &Authority| fingerprint(newest) == new && newest.has_issued(certificate);
         if self.keys().is_ok_and(|keys| is_new(keys.authorities().newest())) {
-            // The user's next call repeats it.
+            // The next call or attachment repeats it.
             _ = self
                 .change_ca(CaChange::Report {
                     fingerprint: new,
@@ -170,7 +170,10 @@ impl Cluster {
         let write = move || if retires { stored.write_retiring(&former, &folder) } else { stored.write(&folder) };
         tokio::task::spawn_blocking(write).await.expect("writing a file does not panic")?;
         self.security().set_authorities(config.rails.addresses(), authorities)?;
-        keys.retired.fetch_add(retires.into(), Ordering::Release);
+        if retires {
+            keys.retired.fetch_add(1, Ordering::Release);
+            keys.logins.revoke_all();
+        }
         Ok(())
     }
 

@@ -9,7 +9,7 @@ use twinrail_security::Principal;
 
 use super::cluster::Cluster;
 use super::message::CallError;
-use crate::director::access::permit::Permit;
+use crate::director::access::permit::{Denial, Permit};
 use crate::director::access::security::{Keys, Refusal, Security};
 
 /// A refused caller waits no longer for its entry in the audit trail.
@@ -37,6 +37,11 @@ impl Cluster {
 
     /// The user's present name, by what this director has applied.
     pub fn permits(&self, permit: &Permit) -> Result<Name, CallError> {
+        if let (Some(signer), Ok(keys)) = (permit.session_ca, self.keys())
+            && keys.authorities().trusted().all(|ca| ca.fingerprint() != signer)
+        {
+            return Err(CallError::Denied(Denial::RetiredCa));
+        }
         permit.check(&self.core().state.read()).map(|it| it.name.clone()).map_err(CallError::Denied)
     }
 

@@ -196,6 +196,18 @@ impl Impact {
         if !changed.is_empty() && adapters.any(|it| it.kind == AdapterKind::Vnic && *it.network == after.name) {
             self.ports.insert(after.name.clone(), changed);
         }
+        let restrictions = after.limits.restrictions();
+        if restrictions.is_empty() || restrictions == before.limits.restrictions() {
+            return;
+        }
+        let text = "the restrictions of its LAN change; existing connections may stop";
+        for profile in deployed(state) {
+            for vnic in profile.vnics.values().filter(|vnic| vnic.settings.lan == after.name) {
+                if let Some(server) = self.on(profile) {
+                    server.stops.push((vnic.id, Reason::VnicChanged, text.to_owned()));
+                }
+            }
+        }
     }
 
     fn san(&mut self, state: &State, before: &San, after: &San) {

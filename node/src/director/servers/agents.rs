@@ -19,6 +19,7 @@ use twinrail_proto::grpc::internal::v1::agent_message::Message;
 use twinrail_proto::grpc::internal::v1::agent_service_server::AgentService;
 use twinrail_proto::grpc::internal::v1::{AgentMessage, AttachRequest, DirectorMessage, PermitGrant, Released};
 use twinrail_raft_store::state::{Operation, Rejection, State};
+use twinrail_security::Certificate;
 
 use super::claims::{ClaimError, known_elsewhere};
 use super::disk_claims::follow_claims;
@@ -73,6 +74,15 @@ impl AgentEndpoint {
         };
         self.core.security.count(Refusal::Denied);
         Err(Status::permission_denied(problem))
+    }
+
+    /// A forced rotation of the CA may have given up on a server that had already stored its new certificate.
+    fn readmit(&self, certificate: &Certificate) {
+        let key = certificate.key.id();
+        if self.core.state.read().last_ca_rotation().is_some_and(|rotation| rotation.left_behind.contains(&key)) {
+            let (cluster, certificate) = (Cluster::new(self.core.clone()), certificate.clone());
+            tokio::spawn(async move { cluster.confirm_certificate(&certificate).await });
+        }
     }
 
     /// A server that follows a cluster of the same name from before has other epochs for the same adapters: it would do nothing
@@ -186,6 +196,9 @@ impl AgentService for AgentEndpoint {
         caller.certified().map_or(Ok(()), |it| self.check_certificate(&machine.called, it))?;
         self.check_bootstrap(&machine.called, &attach).await?;
         let server = self.register(&machine, attach.copy).await?;
+        if let Some(caller) = caller.certified() {
+            self.readmit(&caller.certificate);
+        }
         self.core.claims.settled(&server, machine.rails);
         lay_to_rest(&self.core, &server, &attach.has).await?;
         settle_bindings(&self.core, &server, &attach.has).await?;

@@ -21,7 +21,7 @@ import { type Adapter, all, get, isVnic, profileOf } from "../model/store";
 import { Badge, Callout, Facts, Home, Problems, Ref, Refs, Section } from "../ui/parts";
 import { Gauge } from "../ui/Rate";
 import { useLoad } from "../ui/useLoad";
-import { Drops, restrictionFacts } from "./restrictions";
+import { Enforcement, restrictionFacts } from "./restrictions";
 
 type FactList = Record<string, ComponentChildren>;
 
@@ -147,7 +147,7 @@ export function AdapterDetails({ adapter }: { adapter: Adapter }): JSX.Element {
           Receives: flowFact(traffic, traffic?.toServer),
         }}
       />
-      <Drops device={live.device} />
+      <Enforcement device={live.device} />
       <History resource={name} />
       {!isVnic(live) &&
         live.luns.map((it) => (

@@ -42,8 +42,8 @@ export function Rules({ list }: { list: AccessList }): JSX.Element {
   );
 }
 
-/** The counters of the vNIC's current home. */
-export function Drops({ device }: { device?: Device }): JSX.Element | null {
+/** What the vNIC's LAN requires, and the counters of its current home. */
+export function Enforcement({ device }: { device?: Device }): JSX.Element | null {
   if (!device) return null;
   const counts = {
     "Wrong MAC": device.wrongMacFrames,
@@ -58,6 +58,11 @@ export function Drops({ device }: { device?: Device }): JSX.Element | null {
   const lists = Map.groupBy(device.ruleMatches, (it) => it.accessList);
   return (
     <>
+      {device.lanRestrictions && (
+        <Section title="Required by its LAN">
+          <Facts of={restrictionFacts(device.lanRestrictions)} />
+        </Section>
+      )}
       {drops.length > 0 && (
         <Section title="Dropped frames">
           <Facts of={Object.fromEntries(drops)} />

@@ -8,7 +8,7 @@ use twinrail_proto::domain::{
     Lan, Name, PendingRelease, Pool, PoolRanges, QosPolicy, RailAddresses, ResourceKey, ResourceKind, Revision,
     SanPort, SanSpec, Server, Template, TemplateMode, Timing, UnixMillis,
 };
-use twinrail_raft_store::state::{Former, Operation, ProfileSpec, State, TaskChange};
+use twinrail_raft_store::state::{CaChange, Former, Operation, ProfileSpec, State, TaskChange};
 
 use super::adapters::{adapter_id, home_move, receipt, vhba, vhba_template, vnic, vnic_template};
 use super::applications::{application, labels, move_step};
@@ -20,6 +20,7 @@ pub fn parse_operation(verb: &str, words: &mut Line<'_>, state: &State) -> Opera
     match verb {
         "recall" => Operation::RepeatAnswer,
         "cancel-upgrade" => Operation::ChangeTask(TaskChange::CancelUpgrade),
+        "cancel-ca" => Operation::ChangeCa(CaChange::Cancel),
         "outrun" => Operation::Outrun { revision: Revision(parse(words.next())), epoch: Epoch(parse(words.next())) },
         "rests" => rests(words),
         "correct-time" => Operation::CorrectTime,
