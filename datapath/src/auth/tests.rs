@@ -54,6 +54,15 @@ impl Machine {
         to.take(self.address, &self.hello(to), true)
     }
 
+    /// Returns this machine's sending end, and the other's receiving end.
+    fn open_stream(&self, to: &Self) -> (StreamAuth, StreamAuth) {
+        let first = self.keyring.handshake(to.address).unwrap();
+        let answer = to.keyring.handshake(self.address).unwrap();
+        let (sending, _) = first.finish(&answer.message().try_into().unwrap()).unwrap();
+        let (_, receiving) = answer.finish(&first.message().try_into().unwrap()).unwrap();
+        (sending, receiving)
+    }
+
     fn meet(&self, other: &Self) {
         _ = self.greet(other);
         assert_eq!((other.greet(self), self.greet(other)), (Ok(Proof::Trusted), Ok(Proof::Trusted)));
@@ -210,10 +219,7 @@ fn a_change_of_the_key_loses_no_message_and_then_excludes_the_old_key() {
     let server = Machine::start(1, Demands::Frames, &[(2, 7)]);
     let director = Machine::start(2, Demands::Frames, &[(1, 7)]);
     server.meet(&director);
-    let first = server.keyring.handshake(director.address).unwrap();
-    let answer = director.keyring.handshake(server.address).unwrap();
-    let (mut sending, _) = first.finish(&answer.message().try_into().unwrap()).unwrap();
-    let (_, mut receiving) = answer.finish(&first.message().try_into().unwrap()).unwrap();
+    let (mut sending, mut receiving) = server.open_stream(&director);
 
     for keys in [RailKeys { signing: old, other: Some(new) }, RailKeys { signing: new, other: Some(old) }, new.into()] {
         for (machine, own, peer) in [(&director, 2, 1), (&server, 1, 2)] {
@@ -229,6 +235,7 @@ fn a_change_of_the_key_loses_no_message_and_then_excludes_the_old_key() {
     let thief = Machine::start(1, Demands::Frames, &[(2, 7)]);
     assert_eq!(thief.greet(&director), Err(Cause::Forged));
     let opening = thief.keyring.handshake(director.address).unwrap().message();
+    let answer = director.keyring.handshake(thief.address).unwrap();
     assert!(answer.finish(&opening.try_into().unwrap()).is_none());
 }
 
@@ -238,10 +245,7 @@ fn a_session_that_still_uses_the_retired_key_ends() {
     let thief = Machine::start(1, Demands::Frames, &[(2, 7)]);
     let director = Machine::start(2, Demands::Frames, &[(1, 7)]);
     thief.meet(&director);
-    let first = thief.keyring.handshake(director.address).unwrap();
-    let answer = director.keyring.handshake(thief.address).unwrap();
-    let (mut sending, _) = first.finish(&answer.message().try_into().unwrap()).unwrap();
-    let (_, mut receiving) = answer.finish(&first.message().try_into().unwrap()).unwrap();
+    let (mut sending, mut receiving) = thief.open_stream(&director);
     for keys in [RailKeys { signing: new, other: Some(old) }, new.into()] {
         director.keyring.set(rails(2), [(rails(1), keys)]);
     }
