@@ -134,7 +134,7 @@ impl Credentials {
         self.has_met_other_authorities.load(Ordering::Relaxed)
     }
 
-    /// Writes the CAs first, because a certificate from a new CA tells the directors that this CA is trusted.
+    /// Writes the CAs first, because directors take a certificate from a new CA as proof that this CA is trusted.
     pub fn save(&self) -> Result<(), SecurityError> {
         let _in_order = self.writing.lock();
         let certificate = self.certificate().pem();

@@ -138,7 +138,7 @@ pub fn describe(rotation: &v1::CaRotation) -> String {
     if !rotation.removed_directors.is_empty() {
         let removed = rotation.removed_directors.join(", ");
         text += &format!(
-            "; REPLACE IT AGAIN, because a director that was removed meanwhile may have the new key: {removed}"
+            "; replace the CA again, because a director that was removed during the rotation may have the new key: {removed}"
         );
     }
     text

@@ -2,7 +2,7 @@
 //!
 //! ```text
 //!   every director: state's step ──▶ fetch the new CA if it lacks it ──▶ files, TLS, rails, agents ──▶ report
-//!   the leader:     agents' reports ──▶ report;  nobody is awaited ──▶ next step
+//!   the leader:     agents' reports ──▶ report;  all have reported ──▶ next step
 //! ```
 //!
 //! A director never goes back from a step in which the new CA may have issued a certificate, whatever the state says.

@@ -50,6 +50,7 @@ impl AgentEndpoint {
     fn check_certificate(&self, called: &Name, caller: &Certified) -> Result<(), Status> {
         let (holder, key, state) =
             (&caller.certificate.principal.name, caller.certificate.key.id(), self.core.state.read());
+        let keys = self.core.security.keys.as_ref();
         let problem = match caller.dates {
             _ if state.server_called(called).is_some_and(|it| it.key == Some(key)) => return Ok(()),
             _ if holder != called => {
@@ -60,14 +61,7 @@ impl AgentEndpoint {
                 "{dates}; the server's key is not registered in this cluster. If the clocks are correct, join again"
             ),
             // The connection may be older than the retirement of its CA.
-            Ok(())
-                if self
-                    .core
-                    .security
-                    .keys
-                    .as_ref()
-                    .is_some_and(|it| !it.authorities().has_issued(&caller.certificate)) =>
-            {
+            Ok(()) if keys.is_some_and(|keys| !keys.authorities().has_issued(&caller.certificate)) => {
                 "the certificate is from a CA that was retired; join again".to_owned()
             }
             Ok(()) => return Ok(()),

@@ -72,7 +72,7 @@ fn progress(authorities: &Authorities, rotation: &CaRotation) -> Option<CaProgre
     Some(CaProgress { fingerprint: rotation.fingerprint.clone(), step: step.number() })
 }
 
-/// Whether the second message tells the agent nothing new about its keys.
+/// Whether the second message changes none of the agent's keys or certificates.
 pub(super) fn has_same_keys(last: &DirectorMessage, next: &DirectorMessage) -> bool {
     let content =
         |message: &DirectorMessage| message.authorities.clone().map(|it| wire::Authorities { revision: 0, ..it });
