@@ -138,6 +138,15 @@ impl World {
         Ok(ended)
     }
 
+    /// For the end of a disk fault: a director whose last write has just failed takes a moment to exit.
+    pub fn revive_if_stopping(&mut self, director: &str) -> Result<()> {
+        const EXITS_WITHIN: Duration = Duration::from_secs(2);
+        if self.lab.is_running(director)? {
+            wait(EXITS_WITHIN);
+        }
+        self.revive(director).map(drop)
+    }
+
     pub fn sick(&self, director: &str) -> Result<&SickMachine> {
         self.sick.get(director).with_context(|| format!("{director} does not support disk or clock faults"))
     }

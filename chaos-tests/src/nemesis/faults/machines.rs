@@ -65,7 +65,7 @@ pub const DISK_FULL: Fault = Fault {
         }
         let path = world.lab.run_dir().join(&struck.subject).join(FILLER);
         std::fs::remove_file(&path).with_context(|| format!("could not remove {}", path.display()))?;
-        if ended { world.lab.start(&struck.subject) } else { world.revive(&struck.subject).map(drop) }
+        if ended { world.lab.start(&struck.subject) } else { world.revive_if_stopping(&struck.subject) }
     },
 };
 
@@ -79,7 +79,7 @@ pub const FSYNC_ERROR: Fault = Fault {
     },
     heal: |world, _, struck| {
         world.sick(&struck.subject)?.mend_disk()?;
-        world.revive(&struck.subject).map(drop)
+        world.revive_if_stopping(&struck.subject)
     },
 };
 
