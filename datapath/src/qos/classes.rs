@@ -11,8 +11,10 @@ use crate::fast_map::FastMap;
 use crate::kernel::Cell;
 use crate::peer::{Machine, PeerEntry, PeerTable};
 
-/// Each class has a queue, and the kernel has handles for 32,767 on a device. Further adapters share the default class.
-const MAX_CLASSES: u32 = 32_000;
+/// A class has 16 bits, of which [`handle`] uses 13. Further adapters share the default class.
+const MAX_CLASSES: u32 = 8_191;
+/// The remaining classes are kept for adapters with a policy.
+const MAX_WITHOUT_POLICY: usize = 6_000;
 
 /// The bits of a vNIC's `QOS` word in `bpf/common.h`, above its class.
 const ONE_RAIL: u64 = 1 << 32;
@@ -121,6 +123,11 @@ impl Classes {
         self.owners.contains_key(&class)
     }
 
+    /// Whether a vNIC has a guarantee or a limit on this LAN port.
+    pub fn has_rates_on(&self, port: &str) -> bool {
+        self.members.values().any(|member| member.port.as_deref() == Some(port) && member.class.has_rates())
+    }
+
     /// Whether the vNIC needs a class of its own, which the tunnel cannot give it.
     pub fn needs_user_space(&self, id: AdapterId) -> bool {
         self.esp && self.of_adapter(id).has_rates()
@@ -149,6 +156,9 @@ impl Classes {
             Owner::Adapter(id) => (table.policies.get(&id).copied().unwrap_or_default(), id.0 % MAX_CLASSES),
             Owner::Peer(_) => (AdapterQos::default(), MAX_CLASSES / 2),
         };
+        if policy == AdapterQos::default() && self.owners.len() >= MAX_WITHOUT_POLICY {
+            return;
+        }
         let kept = former.members.get(&owner).filter(|_| keeps).map(|it| &it.class);
         let free =
             || (first..MAX_CLASSES).chain(0..first).map(handle).find(|&it| !self.contains(it) && !former.contains(it));
@@ -159,9 +169,10 @@ impl Classes {
     }
 }
 
-/// Bit 3 is always set, so `pfifo_fast` treats the priority as ordinary where the HTB could not be installed.
+/// The low three bits are 0, because with DCB, Intel's drivers send them as the 802.1Q priority. `pfifo_fast` also treats
+/// such a priority as ordinary, on a device without the HTB.
 fn handle(number: u32) -> u32 {
-    htb::HANDLE | (number >> 3) << 4 | 8 | number & 7
+    htb::HANDLE | (number + 1) << 3
 }
 
 #[cfg(test)]
@@ -178,8 +189,26 @@ mod tests {
     #[test]
     fn a_class_is_unique_and_lasts_as_long_as_its_binding() {
         let (first, minors) = with_vnics(&Classes::default(), &[(7, true), (9, true)]);
-        assert_eq!(minors, [0x0f, 0x19]);
+        assert_eq!(minors, [0x40, 0x50]);
         let (_, minors) = with_vnics(&first, &[(7 + MAX_CLASSES, true), (7, true), (9, false)]);
-        assert_eq!(minors, [0x18, 0x0f, 0x1a]);
+        assert_eq!(minors, [0x48, 0x40, 0x58]);
+    }
+
+    #[test]
+    fn no_class_sets_a_switch_priority() {
+        let fixed = [htb::CONTROL, super::super::plan::ROOT, super::super::plan::DEFAULT];
+        for class in (0..MAX_CLASSES).map(handle) {
+            assert!(class & 7 == 0 && class & !0xffff == htb::HANDLE && !fixed.contains(&class), "{class:x}");
+        }
+    }
+
+    #[test]
+    fn adapters_without_a_policy_leave_classes_for_the_others() {
+        let last = AdapterId(10_000);
+        let policies = [(last, AdapterQos { min_mbps: 100, ..AdapterQos::default() })].into();
+        let (table, former) = (QosTable { policies, ..QosTable::default() }, Classes::default());
+        let mut classes = Classes::new(Some(table), false, &former, &PeerTable::default(), Machine::Server);
+        (1..=last.0).for_each(|id| classes.add_vnic(AdapterId(id), &former, true, None, Box::new(|| None)));
+        assert!(classes.of_adapter(last).has_rates());
     }
 }

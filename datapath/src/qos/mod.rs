@@ -1,6 +1,7 @@
 //! Bandwidth guarantees and limits.
 //!
-//! Each rail device and LAN port gets an HTB qdisc with one level of classes. A packet's priority names its class.
+//! Each rail device, and each LAN port with a guarantee or a limit, gets an HTB qdisc with one level of classes. A
+//! packet's priority names its class.
 //!
 //! ```text
 //!   90 % of the link ─┬─ control traffic

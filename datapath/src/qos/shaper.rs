@@ -148,7 +148,9 @@ impl State {
     fn choose_links(&mut self) {
         let mut former = std::mem::take(&mut self.links);
         if let Some(table) = &self.classes.table {
-            let ports = self.classes.ports.iter().map(|it| (it, (QosLink::Port, table.port_mbps.get(it).copied())));
+            // HTB puts all queues of a device behind one lock. A rail needs it in any case, to follow the grants.
+            let ports = self.classes.ports.iter().filter(|port| self.classes.has_rates_on(port));
+            let ports = ports.map(|it| (it, (QosLink::Port, table.port_mbps.get(it).copied())));
             let rails =
                 self.rails().filter(|it| it.2.is_none()).map(|it| (it.1, (QosLink::Rail(it.0), table.rail_mbps)));
             let open = |(device, (role, mbps)): (&String, _)| {
