@@ -97,6 +97,15 @@ fn failures_are_not_reported_as_success() {
 }
 
 #[test]
+fn a_stop_succeeds_without_libvirt_while_the_host_shuts_down() {
+    let domain = Domain::new(DESTROYED, &["unreachable"]);
+    // The script calls `systemctl is-system-running`, which then runs this file.
+    symlink("/bin/sh", domain.0.path().join("systemctl")).unwrap();
+    fs::write(domain.0.path().join("is-system-running"), "echo stopping; exit 1").unwrap();
+    assert!(domain.run("stop") && domain.run("kill") && !domain.run("start"));
+}
+
+#[test]
 fn the_hook_refuses_to_restore_only_guests_with_twinrail_disks() {
     let twinrail = "<host transport='unix' socket='/run/twinrail/vm1/hba0/lun1.sock'/>";
     let other = "<source file='/var/lib/libvirt/images/vm1.qcow2'/>";
