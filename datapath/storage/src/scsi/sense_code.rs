@@ -33,6 +33,7 @@ codes! {
     PORT_ON_STANDBY = 0x04 0x0b, "logical unit not accessible, target port in standby state";
     PORT_UNAVAILABLE = 0x04 0x0c, "logical unit not accessible, target port in unavailable state";
     OFFLINE = 0x04 0x12, "logical unit not ready, offline";
+    COMMUNICATION_FAILURE = 0x08 0x00, "logical unit communication failure";
     COMMUNICATION_TIMEOUT = 0x08 0x01, "logical unit communication time-out";
     WRITE_ERROR = 0x0c 0x00, "write error";
     INVALID_FIELD_IN_UNIT = 0x0e 0x03, "invalid field in command information unit";

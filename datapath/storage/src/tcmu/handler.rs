@@ -13,7 +13,7 @@ use twinrail_datapath_sys::{Epoll, EventFd, Events, SharedMemory};
 use super::ring::{Entry, Ring};
 use crate::disks::{Completion, ScsiDevice};
 use crate::lock;
-use crate::scsi::{Command, Lun, Opcode, Response, Sense, SenseCode, SenseKey, Transfer};
+use crate::scsi::{Cdb, Command, Lun, Opcode, Response, Sense, SenseCode, SenseKey, Transfer};
 
 const COMMANDS: u64 = 0;
 const STOP: u64 = 1;
@@ -22,6 +22,8 @@ const STOP: u64 = 1;
 const HIDDEN_FEATURES: u8 = 0x39;
 /// Every takeover would release these reservations without notice, because it resets the LUN.
 const OLD_RESERVATIONS: [Opcode; 4] = [Opcode::RESERVE_6, Opcode::RELEASE_6, Opcode::RESERVE_10, Opcode::RELEASE_10];
+/// The largest buffer that replaces an application's smaller one.
+const LONGEST_REPORT: u64 = 64 << 10;
 
 /// Dropping it ends the thread.
 pub struct Handler {
@@ -33,14 +35,15 @@ struct Shared {
     uio: File,
     ring: Mutex<Ring>,
     stop: EventFd,
+    block_length: u32,
 }
 
 impl Handler {
     /// `size`: of the UIO device's memory.
-    pub fn start(uio: &Path, size: usize, device: ScsiDevice) -> io::Result<Self> {
+    pub fn start(uio: &Path, size: usize, block_length: u32, device: ScsiDevice) -> io::Result<Self> {
         let uio = File::options().read(true).write(true).open(uio)?;
         let ring = Mutex::new(Ring::new(SharedMemory::map(uio.as_fd(), size)?));
-        let (shared, epoll) = (Arc::new(Shared { uio, ring, stop: EventFd::new()? }), Epoll::new()?);
+        let (shared, epoll) = (Arc::new(Shared { uio, ring, stop: EventFd::new()?, block_length }), Epoll::new()?);
         epoll.add(&shared.uio, COMMANDS)?;
         epoll.add(&shared.stop, STOP)?;
         let own = Arc::clone(&shared);
@@ -75,27 +78,49 @@ impl Shared {
     }
 
     fn submit(self: &Arc<Self>, entry: Entry, device: &ScsiDevice) {
-        let Some(command) = self.command(&entry) else {
-            return self
-                .complete(&entry, &Response::check_condition(Sense::illegal_request(SenseCode::INVALID_OPCODE)));
+        let command = match command(entry.cdb, entry.length(), self.block_length, || lock(&self.ring).data(&entry)) {
+            Ok(command) => command,
+            Err(code) => return self.complete(&entry, &Response::check_condition(Sense::illegal_request(code))),
         };
         let (shared, sent) = (Arc::clone(self), command.clone());
-        device(command, Completion::new(move |response| shared.complete(&entry, &adapt(&sent, response))));
-    }
-
-    /// The ring does not state the direction of the data, so a command with data must be a known one.
-    fn command(&self, entry: &Entry) -> Option<Command> {
-        let (cdb, length) = (entry.cdb.filter(|it| !OLD_RESERVATIONS.contains(&it.opcode()))?, entry.length());
-        Some(match if length == 0 { Transfer::None } else { cdb.transfer(1)? } {
-            Transfer::Out(_) => Command::sending(Lun::ZERO, cdb, lock(&self.ring).data(entry)),
-            Transfer::In(_) | Transfer::None => Command::reading(Lun::ZERO, cdb, length.try_into().ok()?),
-        })
+        let complete = move |response| {
+            let mut response = adapt(&sent, response);
+            response.data_in.truncate(entry.length());
+            shared.complete(&entry, &response);
+        };
+        device(command, Completion::new(complete));
     }
 
     fn complete(&self, entry: &Entry, response: &Response) {
         lock(&self.ring).complete(entry, response);
         // This fails only when the device has been deleted.
         _ = (&self.uio).write(&[0; 4]);
+    }
+}
+
+/// Builds the command for a buffer of `length` bytes. The ring does not state the direction of the data, so a command
+/// with data must be a known one.
+///
+/// The array must never want more data than the buffer holds, because Fibre Channel drivers report such an overrun as a
+/// transport error.
+fn command(
+    cdb: Option<Cdb>,
+    length: usize,
+    block_length: u32,
+    data_out: impl FnOnce() -> Vec<u8>,
+) -> Result<Command, SenseCode> {
+    let cdb = cdb.filter(|cdb| !OLD_RESERVATIONS.contains(&cdb.opcode())).ok_or(SenseCode::INVALID_OPCODE)?;
+    let length = u32::try_from(length).map_err(|_| SenseCode::INVALID_FIELD_IN_UNIT)?;
+    let transfer = cdb.transfer(block_length).or((length == 0).then_some(Transfer::None));
+    let moves_blocks = cdb.transfer_length().is_some();
+    match transfer.ok_or(SenseCode::INVALID_OPCODE)? {
+        // Programs often ask for more than they have room for.
+        Transfer::In(bytes @ ..=LONGEST_REPORT) if !moves_blocks => {
+            Ok(Command::reading(Lun::ZERO, cdb, length.max(bytes as u32)))
+        }
+        Transfer::In(bytes) | Transfer::Out(bytes) if bytes > length.into() => Err(SenseCode::INVALID_FIELD_IN_UNIT),
+        Transfer::Out(_) => Ok(Command::sending(Lun::ZERO, cdb, data_out())),
+        Transfer::In(_) | Transfer::None => Ok(Command::reading(Lun::ZERO, cdb, length)),
     }
 }
 
@@ -115,4 +140,32 @@ fn adapt(command: &Command, mut response: Response) -> Response {
         response.data_in = data.into();
     }
     response
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn no_command_reaches_the_array_with_too_small_a_buffer() {
+        let refused = Err(SenseCode::INVALID_FIELD_IN_UNIT);
+        for (cdb, length, expected) in [
+            (Cdb::read_16(0, 2), 8192, Ok(8192)),
+            (Cdb::read_16(0, 2), 1024, refused),
+            (Cdb::read_16(0, 2), 0, refused),
+            (Cdb::write_16(0, 2, false), 8192, Ok(8192)),
+            (Cdb::write_16(0, 2, false), 4096, refused),
+            (Cdb::compare_and_write(0, 1), 4096, refused),
+            (Cdb::persistent_reserve_out(0, 0, 24), 8, refused),
+            (Cdb::inquiry(255), 36, Ok(255)),
+            (Cdb::inquiry(36), 255, Ok(255)),
+            (Cdb::read_capacity_10(), 0, Ok(8)),
+            (Cdb::report_target_port_groups(u32::MAX), 36, refused),
+            (Cdb::test_unit_ready(), 0, Ok(0)),
+        ] {
+            let command = command(Some(cdb), length, 4096, || vec![0; length]);
+            let buffer = command.map(|command| command.data_in_length as usize + command.data_out.len());
+            assert_eq!(buffer, expected, "{cdb} with {length} bytes");
+        }
+    }
 }

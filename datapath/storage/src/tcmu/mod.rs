@@ -48,7 +48,7 @@ impl ScsiDisk {
         load()?;
         let mut disk = Self { host: host.to_owned(), lun, handler: None };
         disk.create_backstore(facts)?;
-        disk.serve(device)?;
+        disk.serve(facts.block_length, device)?;
         std::fs::create_dir_all(disk.port())?;
         if std::fs::read(disk.group().join("nexus")).is_err() {
             set(&disk.group().join("nexus"), &format!("iqn.{host}"))?;
@@ -83,13 +83,14 @@ impl ScsiDisk {
         set(&self.backstore().join("enable"), "1")
     }
 
-    fn serve(&mut self, device: ScsiDevice) -> io::Result<()> {
+    fn serve(&mut self, block_length: u32, device: ScsiDevice) -> io::Result<()> {
         let (class, name) = (Path::new("/sys/class/uio"), format!("/{}-lun{}/", self.host, self.lun));
         let read = |uio: &str, file| std::fs::read_to_string(class.join(uio).join(file));
         let uio = entries(class).find(|it| read(it, "name").is_ok_and(|it| it.contains(&name)));
         let uio = uio.ok_or_else(|| io::Error::other("the kernel has no UIO device for it"))?;
         let size = usize::from_str_radix(read(&uio, "maps/map0/size")?.trim().trim_start_matches("0x"), 16);
-        self.handler = Some(Handler::start(&Path::new("/dev").join(uio), size.map_err(io::Error::other)?, device)?);
+        let size = size.map_err(io::Error::other)?;
+        self.handler = Some(Handler::start(&Path::new("/dev").join(uio), size, block_length, device)?);
         Ok(())
     }
 
@@ -152,7 +153,7 @@ pub fn remove_abandoned(prefix: &str) {
         };
         let mut disk = ScsiDisk { host, lun, handler: None };
         _ = set(&disk.backstore().join("action/reset_ring"), "2");
-        _ = disk.serve(Box::new(|_, _| ()));
+        _ = disk.serve(512, Box::new(|_, _| ()));
     }
 }
 

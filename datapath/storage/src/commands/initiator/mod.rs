@@ -17,13 +17,16 @@
 //!   break. If its home may still execute it, nothing new goes to that home until the home reports the outcome: a late
 //!   write never overtakes a newer one.
 //! * An attached home is responsible for the commands that it has, however long the array takes.
+//! * A command fails if too many sessions end before they answer it (`losses`).
 //!
 //! The caller executes [`Initiator::effects`], reports the results, and calls [`Initiator::tick`] at the deadline.
 
 mod acknowledging;
 mod connection;
+mod losses;
 mod outcome;
 mod pacing;
+mod replaying;
 mod timeouts;
 mod waiting;
 mod window;
@@ -38,11 +41,11 @@ use twinrail_proto::rail::command::{
 use twinrail_proto::rail::{ClusterTag, Incarnation};
 
 use super::{LinkId, Parcel, convert};
-use crate::scsi::replay::{Replay, replay};
 use crate::scsi::{Command, Lun, Response, Status, TaskAnswer, TaskFunction, TaskManagement};
 use connection::Connection;
 pub use connection::{ATTACH_TIMEOUT, Attachment, Home, RETRY};
-pub use outcome::{answer_without_sense, nobody_took_it, other_array, outcome_unknown, timed_out};
+pub use losses::{MAX_LOSSES, MAX_PROMPT_LOSSES};
+pub use outcome::{answer_without_sense, lost_too_often, nobody_took_it, other_array, outcome_unknown, timed_out};
 use pacing::Pacing;
 pub use timeouts::Timeouts;
 pub use waiting::{MAX_BYTES, MAX_COMMANDS};
@@ -379,36 +382,6 @@ impl Initiator {
         self.table.remove(number)
     }
 
-    /// There is another home, or the same one has another session at the SAN. The commands of the former one are dead or
-    /// finished when the new one admits anybody: what is to become of those that have no answer is decided now.
-    fn begin_anew(&mut self) {
-        self.window = Window::default();
-        for number in self.table.functions.keys().copied().collect::<Vec<_>>() {
-            self.end_function(number, TaskAnswer::Rejected);
-        }
-        let over = |it: &Waiting| it.orphan || it.sent && replay(&it.command.cdb) != Replay::Safe;
-        let ending = self.table.commands.iter().filter(|(_, it)| over(it)).map(|(&number, _)| number);
-        for number in ending.collect::<Vec<_>>() {
-            self.complete(number, outcome_unknown());
-        }
-        self.session += 1;
-        let withheld = self.table.commands.iter().filter(|(_, it)| self.withheld.contains(&it.command.lun));
-        for number in withheld.map(|(&number, _)| number).collect::<Vec<_>>() {
-            self.complete(number, outcome::not_replayed());
-        }
-    }
-
-    /// Nothing that was meant for the disks of one array goes to those of another.
-    fn give_back(&mut self) {
-        self.effects.push(Effect::OtherArray);
-        for number in self.table.functions.keys().copied().collect::<Vec<_>>() {
-            self.end_function(number, TaskAnswer::Rejected);
-        }
-        for number in self.table.commands.keys().copied().collect::<Vec<_>>() {
-            self.complete(number, other_array());
-        }
-    }
-
     /// What an attached home has no room for waits for the array: that home sees to it that nothing there takes for ever.
     fn next_expiry(&self) -> Option<Nanos> {
         if self.connection.attached().is_some() {
@@ -460,7 +433,8 @@ impl Initiator {
     fn send_command(&mut self, link: LinkId, number: CommandNumber, now: Nanos) -> bool {
         let cost = cost(&self.table.commands[&number].command);
         if !self.window.has_sent(number) {
-            if self.table.has_orphans() || self.pacing.paused_until().is_some() || !self.make_room(link, cost) {
+            let must_wait = self.table.has_orphans() || self.table.is_kept_apart(number);
+            if must_wait || self.pacing.paused_until().is_some() || !self.make_room(link, cost) {
                 return false;
             }
             self.window.send(number, cost);
@@ -469,6 +443,7 @@ impl Initiator {
         let Some(waiting) = self.table.commands.get_mut(&number) else { return true };
         self.replayed += u64::from(waiting.sent);
         (waiting.sent, waiting.on_link) = (true, true);
+        waiting.sent_at.get_or_insert(now);
         let (body, data) = (convert::to_wire(number, &waiting.command), waiting.command.data_out.clone());
         let head = Head { adapter: self.config.adapter, epoch: self.connection.epoch(), body: Body::Command(body) };
         self.effects.push(Effect::Send { link, parcel: Parcel { head, data } });

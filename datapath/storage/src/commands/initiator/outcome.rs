@@ -38,3 +38,8 @@ pub fn answer_without_sense() -> Response {
 pub fn not_replayed() -> Response {
     Response::check_condition(Sense::unit_attention(SenseCode::NEXUS_LOSS))
 }
+
+/// For a command that was lost with too many sessions. It may have been executed. Initiators do not retry this key.
+pub fn lost_too_often() -> Response {
+    Response::check_condition(Sense::new(SenseKey::HardwareError, SenseCode::COMMUNICATION_FAILURE))
+}

@@ -4,6 +4,7 @@ use twinrail_datapath::Nanos;
 use twinrail_proto::rail::command::{CommandNumber, MAX_DATA};
 
 use super::NotTaken;
+use super::losses::{Losses, Returned};
 use crate::commands::MAX_FUNCTIONS;
 use crate::scsi::{Command, Lun, TaskFunction, TaskManagement};
 
@@ -26,6 +27,9 @@ pub struct Waiting {
     pub held_since: Nanos,
     /// Its owner was told that time ran out. What the home says of it is awaited, since it may still execute it.
     pub orphan: bool,
+    /// When it first went out in the current session.
+    pub sent_at: Option<Nanos>,
+    pub losses: Losses,
 }
 
 /// A function that has no answer.
@@ -45,6 +49,7 @@ pub struct WaitingFunction {
 pub struct Table {
     pub commands: BTreeMap<CommandNumber, Waiting>,
     pub functions: BTreeMap<u64, WaitingFunction>,
+    returned: Returned,
     bytes: u64,
     orphans: usize,
     last_command: u64,
@@ -84,7 +89,9 @@ impl Table {
         self.bytes += cost(&command);
         self.last_command += 1;
         let number = CommandNumber(self.last_command);
-        let waiting = Waiting { command, sent: false, on_link: false, held_since: now, orphan: false };
+        let losses = self.returned.take(&command);
+        let waiting =
+            Waiting { command, sent: false, on_link: false, held_since: now, orphan: false, sent_at: None, losses };
         self.commands.insert(number, waiting);
         Ok(number)
     }
@@ -104,6 +111,29 @@ impl Table {
         self.bytes -= cost(&waiting.command);
         self.orphans -= usize::from(waiting.orphan);
         Some(waiting)
+    }
+
+    /// The command's owner will submit it again, and it then keeps its losses.
+    pub fn expect_again(&mut self, number: CommandNumber) {
+        if let Some(waiting) = self.commands.get(&number) {
+            self.returned.remember(&waiting.command, waiting.losses);
+        }
+    }
+
+    /// Counts the end of a session against the commands that were sent in it. Returns those that have reached the limit.
+    pub fn count_loss(&mut self) -> Vec<CommandNumber> {
+        for waiting in self.commands.values_mut() {
+            if let Some(sent_at) = waiting.sent_at.take() {
+                waiting.losses.add(waiting.held_since.saturating_sub(sent_at));
+            }
+        }
+        self.commands.iter().filter(|(_, waiting)| waiting.losses.is_too_many()).map(|(number, _)| *number).collect()
+    }
+
+    /// Whether the command must wait for earlier ones, because it or the oldest of them is a suspect.
+    pub fn is_kept_apart(&self, number: CommandNumber) -> bool {
+        let oldest = self.commands.first_key_value().filter(|(oldest, _)| **oldest != number);
+        oldest.is_some_and(|(_, oldest)| oldest.losses.is_suspect() || self.commands[&number].losses.is_suspect())
     }
 
     pub fn make_orphan(&mut self, number: CommandNumber) {

@@ -7,7 +7,7 @@ use rand::{Rng, SeedableRng};
 use twinrail_datapath::Nanos;
 use twinrail_proto::domain::{DirectorId, Epoch, Rail};
 use twinrail_proto::rail::command::{Body, CommandNumber, Credits, Head, RefusalCause, Refused};
-use twinrail_storage::commands::initiator::{self, Home, outcome_unknown};
+use twinrail_storage::commands::initiator::{self, Home, MAX_PROMPT_LOSSES, lost_too_often, outcome_unknown};
 use twinrail_storage::commands::target::{self, TargetConfig};
 use twinrail_storage::commands::{Initiator, LinkId, Parcel, Target};
 use twinrail_storage::scsi::replay::{Replay, replay};
@@ -49,6 +49,8 @@ struct World {
     /// Commands without an answer; numbers are LBAs.
     open: BTreeMap<u64, Command>,
     submitted: u64,
+    /// The number of logins when each command was submitted.
+    first_login: BTreeMap<u64, u64>,
     /// Those that must not be given to the array twice.
     conditional: BTreeSet<u64>,
     tally: Tally,
@@ -70,6 +72,7 @@ impl World {
             refused: BTreeSet::new(),
             open: BTreeMap::new(),
             submitted: 0,
+            first_login: BTreeMap::new(),
             conditional: BTreeSet::new(),
             tally,
         };
@@ -108,6 +111,7 @@ impl World {
                 self.conditional.insert(self.submitted);
             }
             self.open.insert(self.submitted, command);
+            self.first_login.insert(self.submitted, self.logins);
         }
         if self.chance(0.01) {
             self.manage();
@@ -328,6 +332,8 @@ impl World {
         if *response == outcome_unknown() {
             assert_ne!(replay(&command.cdb), Replay::Safe, "what may be replayed is replayed");
             self.tally.unknown += 1;
+        } else if *response == lost_too_often() {
+            assert!(self.logins + 1 >= self.first_login[&number.0] + u64::from(MAX_PROMPT_LOSSES), "failed too early");
         } else if response.status == Status::TaskAborted {
             self.tally.aborted += 1;
         } else {
