@@ -1,4 +1,4 @@
-//! Requests to the services of a Fibre Channel fabric, through an HBA's bsg device.
+//! Requests to the services of a Fibre Channel fabric, through the bsg device of an HBA or a remote port.
 
 use std::fs::File;
 use std::io;
@@ -8,7 +8,6 @@ use crate::check;
 
 const SG_IO: libc::Ioctl = 0x2285;
 const SUB_PROTOCOL_SCSI_TRANSPORT: u32 = 2;
-const FC_BSG_HST_CT: u32 = 0x8000_0004;
 const TIMEOUT_MS: u32 = 20_000;
 
 /// `struct sg_io_v4`.
@@ -35,11 +34,10 @@ struct Header {
 
 const _: () = assert!(size_of::<Header>() == 160);
 
-/// Sends a Common Transport request from SCSI host `host` to a well-known address, and blocks until the response.
-pub fn ask_fc_service(host: u32, address: u32, request: &[u8; 24]) -> io::Result<[u8; 64]> {
-    let file = File::options().read(true).write(true).open(format!("/dev/bsg/fc_host{host}"))?;
-    // `struct fc_bsg_request` repeats the first three words of the request.
-    let message = [&FC_BSG_HST_CT.to_ne_bytes(), &address.to_be_bytes(), &request[..12]].concat();
+/// Sends a Common Transport request through `/dev/bsg/DEVICE`, and blocks until the response. `message` is the
+/// `struct fc_bsg_request` for the driver.
+pub fn ask_fc_service(device: &str, message: &[u8], request: &[u8]) -> io::Result<[u8; 64]> {
+    let file = File::options().read(true).write(true).open(format!("/dev/bsg/{device}"))?;
     let (mut reply, mut response) = ([0i32; 4], [0u8; 64]);
     let mut header = Header {
         guard: b'Q'.into(),

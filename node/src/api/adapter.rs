@@ -200,6 +200,32 @@ impl Api {
         Ok(vhba)
     }
 
+    pub(crate) async fn test_duplicate_login(
+        &self,
+        head: &Head,
+        name: &str,
+        director: &str,
+    ) -> Result<v1::TestDuplicateLoginResponse, Status> {
+        let ((profile, name), director) = checked(|problems| {
+            let adapter = parse_adapter(AdapterKind::Vhba, name, &NAME, problems);
+            let director = parse_reference(ResourceKind::Director, director, &Path::Root("director"), problems);
+            adapter.zip(director)
+        })?;
+        let mut vhba = self.find_adapter::<Vhba>(head, &profile, &name, false).await?;
+        self.add_session(&mut vhba).await;
+        let refuse = |problem: String| Err(status::of_call(CallError::InvalidTarget(problem)));
+        if !self.cluster.local_state().directors().contains_key(&director) {
+            return refuse(format!("there is no director '{director}'"));
+        }
+        // The login could displace the port of a hung home, and a takeover would then not wait for that home.
+        if vhba.session.is_none_or(|session| session.phase != "admitted") {
+            return refuse(format!(
+                "{profile}/{name} has no working session; see `twinrail vhba show {profile}/{name}`"
+            ));
+        }
+        self.cluster.test_duplicate_login(AdapterId(vhba.adapter_id), &director).await.map_err(status::of_call)
+    }
+
     async fn find_adapter<T: AdapterResource>(
         &self,
         head: &Head,

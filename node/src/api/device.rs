@@ -317,6 +317,7 @@ fn write_session(session: internal::VhbaSession, director: String) -> v1::VhbaSe
         target,
         phases,
         server_connected: _,
+        warnings,
     } = session;
     let phases = phases.into_iter().map(|internal::PhaseTime { phase, ms }| v1::PhaseTime { phase, ms });
     v1::VhbaSession {
@@ -325,6 +326,7 @@ fn write_session(session: internal::VhbaSession, director: String) -> v1::VhbaSe
         phase_ms,
         reason: reason_if(Reason::SanSessionFailed, &problem),
         problem,
+        warnings,
         target,
         luns,
         logins,

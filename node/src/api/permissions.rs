@@ -77,6 +77,7 @@ const TABLE: &[(&str, &str, Need)] = &[
     ("twinrail.v1.UserService", "GetOwnCertificate", Need::UserKey),
     ("twinrail.v1.VhbaService", "ListVhbas GetVhba", READ),
     ("twinrail.v1.VhbaService", "CreateVhba UpdateVhba RenameVhba DeleteVhba MoveVhbaHome RescanVhba", VHBAS),
+    ("twinrail.v1.VhbaService", "TestDuplicateLogin", VHBAS),
     ("twinrail.v1.VnicService", "ListVnics GetVnic", READ),
     ("twinrail.v1.VnicService", "CreateVnic UpdateVnic RenameVnic DeleteVnic MoveVnicHome", VNICS),
 ];

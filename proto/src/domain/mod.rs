@@ -55,9 +55,9 @@ pub use recovery::{DEFAULT_RESTARTS, MAX_RECOVERY_MOVES, MAX_RESTARTS, OnFailure
 pub use resource::{Lan, Pool, PoolRanges, QosPolicy, Resource, ResourceKey, ResourceKind, Template, TemplateMode};
 pub use restrictions::{LanLimits, MAX_RESTRICTION_ENTRIES, Restrictions, VlanSet, VlanSetError};
 pub use san::{
-    ChapSecret, FcHba, FcPort, IscsiLogin, IscsiPort, LunChoice, LunNumber, MAX_LUNS, MAX_MASKED_WWPNS, MAX_PORTALS,
-    MAX_SAN_DISKS, San, SanDigests, SanDisk, SanError, SanFence, SanFiles, SanKind, SanMasks, SanPort, SanProblem,
-    SanSpec, join_portals, port_with_addresses, portal_with_addresses, read_portal,
+    ChapSecret, FcHba, FcPort, IscsiLogin, IscsiPort, LoginPolicy, LunChoice, LunNumber, MAX_LUNS, MAX_MASKED_WWPNS,
+    MAX_PORTALS, MAX_SAN_DISKS, San, SanDigests, SanDisk, SanError, SanFence, SanFiles, SanKind, SanMasks, SanPort,
+    SanProblem, SanSpec, join_portals, port_with_addresses, portal_with_addresses, read_portal,
 };
 pub use task::{Goal, Task, TaskEnd, TaskResult};
 pub use timing::Timing;

@@ -4,8 +4,8 @@ use std::process::Command;
 
 use anyhow::Result;
 
-use super::{Disk, STARTS_WITHIN, compile_shim};
-use crate::lab::fibre_channel::{ARRAY_LINK, Fabric, script};
+use super::{Access, Disk, STARTS_WITHIN, compile_shim};
+use crate::lab::fibre_channel::{ARRAY_LINKS, Fabric, script};
 use crate::lab::scenario::wait_until;
 use crate::lab::{Lab, Process};
 
@@ -14,21 +14,37 @@ const ROOT: &str = "/sys/kernel/config/target";
 /// A fabric with an array. The fields are in the order of their removal.
 pub struct FcArray {
     pub fabric: Fabric,
-    _target: Target,
+    target: Target,
     media: Vec<Process>,
 }
 
-struct Target;
+struct Target {
+    ports: usize,
+}
 
 impl FcArray {
     pub fn start() -> Result<Self> {
-        let fabric = Fabric::start()?;
-        configure(
+        Self::with_ports(1)
+    }
+
+    /// Each of the one or two ports is in its own ALUA group.
+    pub fn with_ports(ports: usize) -> Result<Self> {
+        let fabric = Fabric::start(ports)?;
+        let target = Target { ports };
+        target.configure(
             "modprobe -a nbd target_core_iblock
              mountpoint -q /sys/kernel/config || mount -t configfs configfs /sys/kernel/config
-             mkdir -p $port $units $(cat $root/dbroot)/pr",
+             mkdir -p $ports $units $(cat $root/dbroot)/pr",
         )?;
-        Ok(Self { fabric, _target: Target, media: Vec::new() })
+        Ok(Self { fabric, target, media: Vec::new() })
+    }
+
+    /// Sets a LUN's access state at each port, as an array does when a controller fails over.
+    pub fn set_access(&self, lun: u16, states: [Access; 2]) -> Result<()> {
+        (1..).zip(states).try_for_each(|(group, state)| {
+            self.target
+                .configure(&format!("echo {} > $units/lun_{lun}/alua/group{group}/alua_access_state", state as u8))
+        })
     }
 
     /// Creates a LUN from 1 to 15, and masks it to the disk's WWPNs.
@@ -44,11 +60,16 @@ impl FcArray {
         self.media.push(Process::spawn("medium", command, lab.run_dir())?);
         let has_size = || Ok(std::fs::read_to_string(format!("/sys/block/nbd{lun}/size"))?.trim() != "0");
         wait_until(STARTS_WITHIN, "the medium's block device", has_size)?;
-        configure(&format!(
-            "lun=lun_{lun}; mkdir $units/$lun $port/lun/$lun; cd $units/$lun
+        self.target.configure(&format!(
+            "lun=lun_{lun}; mkdir $units/$lun; cd $units/$lun
              echo udev_path=/dev/nbd{lun} > control; echo fc0{lun} > wwn/vpd_unit_serial; echo 1 > enable
-             ln -s $units/$lun $port/lun/$lun/link
-             for it in {wwpns}; do mkdir -p $port/acls/$it/$lun; ln -s $port/lun/$lun $port/acls/$it/$lun/link; done"
+             group=0
+             for port in $ports; do
+                 group=$((group + 1)); mkdir alua/group$group $port/lun/$lun
+                 echo $group > alua/group$group/tg_pt_gp_id; echo 0 > alua/group$group/nonop_delay_msecs
+                 ln -s $units/$lun $port/lun/$lun/link; echo group$group > $port/lun/$lun/alua_tg_pt_gp
+                 for it in {wwpns}; do mkdir -p $port/acls/$it/$lun; ln -s $port/lun/$lun $port/acls/$it/$lun/link; done
+             done"
         ))
     }
 }
@@ -65,9 +86,13 @@ impl Drop for FcArray {
 
 impl Drop for Target {
     fn drop(&mut self) {
-        let removed = configure(
-            "set +e; rm $port/acls/*/lun_*/link; rmdir $port/acls/*/lun_* $port/acls/*
-             rm $port/lun/*/link; rmdir $port/lun/* $port ${port%/*} $units/lun_* $units",
+        let removed = self.configure(
+            "set +e
+             for port in $ports; do
+                 rm $port/acls/*/lun_*/link; rmdir $port/acls/*/lun_* $port/acls/*
+                 rm $port/lun/*/link; rmdir $port/lun/* $port ${port%/*}
+             done
+             rmdir $units/lun_*/alua/group* $units/lun_* $units",
         );
         if let Err(error) = removed {
             eprintln!("could not remove the array: {error:#}");
@@ -75,7 +100,10 @@ impl Drop for Target {
     }
 }
 
-fn configure(lines: &str) -> Result<()> {
-    let wwpn = Fabric::wwpn(ARRAY_LINK);
-    script(&format!("root={ROOT}; port=$root/fc/{wwpn}/tpgt_1; units=$root/core/iblock_1\n{lines}")).map(drop)
+impl Target {
+    fn configure(&self, lines: &str) -> Result<()> {
+        let port = |link: &usize| format!("{ROOT}/fc/{}/tpgt_1", Fabric::wwpn(*link));
+        let ports = Vec::from_iter(ARRAY_LINKS[..self.ports].iter().map(port)).join(" ");
+        script(&format!("root={ROOT}; ports='{ports}'; units=$root/core/iblock_1\n{lines}")).map(drop)
+    }
 }

@@ -10,6 +10,7 @@ mod frame;
 mod switch;
 mod writes;
 
+use std::ops::Range;
 use std::process::Command;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::{Duration, Instant};
@@ -21,24 +22,29 @@ use twinrail_datapath_sys::{Epoll, Events, PacketSocket};
 use super::scenario::wait_until;
 use super::setting::setting;
 use super::{Lab, shell};
-pub use switch::{ARRAY_LINK, Switch};
+pub use switch::{ARRAY_LINKS, Switch};
 
-/// The array's link, and link N for director dN.
-const LINKS: std::ops::Range<usize> = 0..4;
+/// Link N belongs to director dN.
+const DIRECTORS: usize = 3;
 const ADVERTISE_EVERY: Duration = Duration::from_secs(1);
 const ONLINE_WITHIN: Duration = Duration::from_secs(5);
 /// A [`PacketSocket`] has this before each packet.
 const OFFLOAD_HEADER: [u8; 10] = [0; 10];
 
 /// Dropping it removes the HBAs.
-pub struct Fabric(Arc<Mutex<Switch>>);
+pub struct Fabric {
+    switch: Arc<Mutex<Switch>>,
+    links: Range<usize>,
+}
 
 impl Fabric {
-    pub fn start() -> Result<Self> {
+    /// The array has one or two ports.
+    pub fn start(array_ports: usize) -> Result<Self> {
         ensure!(setting().emulated, "Fibre Channel runs in the guest only: see docs/internals/testing.md");
         script("modprobe -a fcoe tcm_fc sg sd_mod")?;
-        let (fabric, mut sockets) = (Self(Arc::default()), Vec::new());
-        for link in LINKS {
+        let fabric = Self { switch: Arc::default(), links: 0..DIRECTORS + array_ports };
+        let mut sockets = Vec::new();
+        for link in fabric.links.clone() {
             script(&format!(
                 "ip link add hba{link} address 02:00:00:00:fa:0{link} mtu 2500 up type veth peer name fc{link} mtu 2500
                  ip link set fc{link} up
@@ -46,10 +52,10 @@ impl Fabric {
             ))?;
             sockets.push(PacketSocket::open(&format!("fc{link}"))?);
         }
-        let switch = Arc::downgrade(&fabric.0);
+        let switch = Arc::downgrade(&fabric.switch);
         std::thread::spawn(move || forward(&sockets, &switch).expect("the switch failed"));
         script("for it in /sys/bus/fcoe/devices/ctlr_*; do echo 1 > $it/enabled; done")?;
-        LINKS.into_iter().try_for_each(|link| fabric.connect(link))?;
+        fabric.links.clone().try_for_each(|link| fabric.connect(link))?;
         Ok(fabric)
     }
 
@@ -71,7 +77,7 @@ impl Fabric {
     }
 
     pub fn switch(&self) -> MutexGuard<'_, Switch> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.switch.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Disables a switch port, which ends its logins.
@@ -90,7 +96,7 @@ impl Fabric {
 impl Drop for Fabric {
     fn drop(&mut self) {
         // The array is last, so that the other ports can log out.
-        for link in LINKS.rev() {
+        for link in self.links.clone().rev() {
             if let Err(error) = script(&format!("printf hba{link} > /sys/bus/fcoe/ctlr_destroy; ip link del hba{link}"))
             {
                 eprintln!("could not remove an HBA: {error:#}");
@@ -125,7 +131,7 @@ fn forward(sockets: &[PacketSocket], switch: &Weak<Mutex<Switch>>) -> Result<()>
         }
         if advertised.elapsed() >= ADVERTISE_EVERY {
             advertised = Instant::now();
-            switch.output.extend(LINKS.map(|link| (link, frame::advertisement(None))));
+            switch.output.extend((0..sockets.len()).map(|link| (link, frame::advertisement(None))));
         }
         for (link, packet) in switch.output.drain(..) {
             // The link may be down.

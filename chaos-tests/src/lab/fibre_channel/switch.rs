@@ -7,7 +7,8 @@ use std::collections::BTreeMap;
 use super::frame::{self, FCOE, FIP, Frame, LINK_REQUEST, Mac, SERVICE_REQUEST, SWITCH_NAME, number};
 use super::writes::Writes;
 
-pub const ARRAY_LINK: usize = 0;
+/// The links of the array's ports. The second exists only in tests of two controllers.
+pub const ARRAY_LINKS: [usize; 2] = [0, 4];
 const FIRST_ADDRESS: u32 = 0x01_0100;
 const WELL_KNOWN: u32 = 0xff_fff0;
 
@@ -128,8 +129,13 @@ impl Switch {
             },
             GPN_FT if self.ports[&request.source()].is_npiv => {
                 const LAST_ENTRY: u32 = 1 << 31;
-                let (address, array) = self.ports.iter().find(|it| it.1.link == ARRAY_LINK)?;
-                accept(&[&(LAST_ENTRY | address).to_be_bytes()[..], &[0; 4], &array.wwpn].concat())
+                let array = self.ports.iter().filter(|(_, port)| ARRAY_LINKS.contains(&port.link));
+                let last = array.clone().next_back()?.0;
+                let entry = |(address, port): (&u32, &Port)| {
+                    let flags = if address == last { LAST_ENTRY } else { 0 };
+                    [&(flags | address).to_be_bytes()[..], &[0; 4], &port.wwpn].concat()
+                };
+                accept(&array.flat_map(entry).collect::<Vec<_>>())
             }
             GPN_FT => not_registered(7),
             _ => accept(&[]),

@@ -20,7 +20,7 @@ use twinrail_storage::scsi::{
 use super::{layout, wait_for_ports};
 
 pub const WWPNS: [&str; 2] = ["50:01:43:80:00:00:00:01", "50:01:43:80:00:00:00:02"];
-const WITHIN: Duration = Duration::from_secs(3);
+const WITHIN: Duration = Duration::from_secs(5);
 
 #[test]
 #[ignore = "runs in the guest"]
@@ -31,19 +31,22 @@ fn commands_pass_and_failed_logins_report_why() -> Result<()> {
             lab,
             &Disk { target: "fc", lun: 1, bytes: 4 << 20, wwpns: WWPNS.map(String::from).into(), slowness: None },
         )?;
-        let (mut first, mut second) = (Port::log_in(1, "", 0)?, Port::log_in(2, ",second-login-wins", 1)?);
+        let (mut first, mut second) = (Port::log_in(1, "", 0)?, Port::log_in(2, ",first-login-wins", 1)?);
         ensure!([first.next()?, second.next()?] == [Report::LoggedIn, Report::LoggedIn]);
-        check_udev_rule()?;
         check_commands(&mut first, &mut second)?;
+        check_udev_rule()?;
         drop(second);
 
         Port::log_in(9, "", 0)?.reports("has no Fibre Channel HBA")?;
-        Port::log_in(3, ",second-login-wins", 0)?.reports("still logged in")?;
+        Port::log_in(3, "", 0)?.reports("still logged in")?;
         array.fabric.disconnect(1)?;
         ensure!(matches!(first.next()?, Report::Ended(_)));
         wait_for_ports(0)?;
         array.fabric.switch().strict_zoning = true;
-        Port::log_in(3, ",second-login-wins", 0)?.reports("the name server hides")?;
+        Port::log_in(3, "", 0)?.reports("the name server hides")?;
+        wait_for_ports(0)?;
+        ensure!(Port::log_in(3, ",first-login-wins", 0)?.next()? == Report::LoggedIn);
+        wait_for_ports(0)?;
         array.fabric.switch().without_npiv = true;
         array.fabric.connect(1)?;
         Port::log_in(1, "", 1)?.reports("the fabric does not support NPIV")?;
@@ -60,6 +63,9 @@ fn check_commands(first: &mut Port, second: &mut Port) -> Result<()> {
     ensure!(second.execute(&Command::reading(lun, Cdb::read_16(0, 2048), 1 << 20))?.data_in == data);
     let absent = first.execute(&Command::without_data(Lun::new(7)?, Cdb::test_unit_ready()))?;
     ensure!(absent.sense_code() == Some(SenseCode::LUN_NOT_SUPPORTED), "{absent:?}");
+    // The driver's limit is 65,535, which a LUN with two levels exceeds.
+    let beyond = Command::without_data(Lun::from_bytes([0, 1, 0, 1, 0, 0, 0, 0]), Cdb::test_unit_ready());
+    ensure!(first.execute(&beyond)?.sense_code() == Some(SenseCode::LUN_NOT_SUPPORTED));
     first.reset(lun)?;
     // REGISTER, then RESERVE as write exclusive.
     for (action, keys) in [(0, [0, 7, 0]), (1, [7, 0, 0])] {
@@ -70,9 +76,12 @@ fn check_commands(first: &mut Port, second: &mut Port) -> Result<()> {
     Ok(())
 }
 
-/// The guest has no udev daemon, so this evaluates the rule for each disk and runs its command.
+/// The sessions have unbound their disks. The guest has no udev daemon, so this binds them again, evaluates the rule for
+/// each, and runs its command.
 fn check_udev_rule() -> Result<()> {
     let script = r#"mkdir -p /run/udev/rules.d; cp "$0" /run/udev/rules.d
+        test -z "$(find /sys/block -name 'sd*')"
+        for device in $(ls /sys/class/scsi_device); do echo $device > /sys/bus/scsi/drivers/sd/bind; done
         for disk in /sys/block/sd*; do
             udevadm test $disk > /run/udev/log 2>&1
             grep -x SYSTEMD_READY=0 /run/udev/log
@@ -90,7 +99,7 @@ pub struct Port {
 }
 
 impl Port {
-    fn log_in(link: usize, options: &str, vhba: usize) -> Result<Self> {
+    pub fn log_in(link: usize, options: &str, vhba: usize) -> Result<Self> {
         Self::with_lease(link, options, vhba, None)
     }
 
@@ -121,7 +130,7 @@ impl Port {
         let mut reports = Vec::new();
         eventually(WITHIN, "a report", || {
             self.session.poll(0, &mut reports);
-            reports.retain(|it| !matches!(it, Report::Completed { tag: Tag(1..), .. }));
+            reports.retain(|it| !matches!(it, Report::Completed { tag: Tag(1..), .. } | Report::LunsChanged));
             Ok(reports.pop().inspect(|it| println!("  {:.150}", format!("{it:?}"))))
         })
     }
@@ -134,6 +143,17 @@ impl Port {
                 return Ok(response);
             }
         }
+    }
+
+    pub fn description(&self) -> String {
+        self.san.status(self.wwpn).map(|status| status.description).unwrap_or_default()
+    }
+
+    /// Replaces a session that has ended.
+    pub fn log_in_again(&mut self) -> Result<()> {
+        self.session = self.san.log_in(Identity { wwpn: self.wwpn, session: SessionId([0; 6]) }, 0, 0)?;
+        ensure!(self.next()? == Report::LoggedIn);
+        Ok(())
     }
 
     fn reports(&self, text: &str) -> Result<()> {

@@ -64,6 +64,7 @@ fn without_the_reset_the_check_finds_late_writes() -> Result<()> {
 #[ignore = "runs in the guest"]
 fn a_stand_in_logs_in_without_a_quorum() -> Result<()> {
     let mut array = FcArray::start()?;
+    array.fabric.switch().second_login_wins = true;
     Lab::with(layout(1, "")?, |lab| {
         let cli = deploy(lab, &mut array, "", Some(SLOWNESS))?;
         let load = RunningLoad::start_paced(&lab.export(&cli, 1)?, 1, load_rest())?;
@@ -88,11 +89,12 @@ fn a_stand_in_logs_in_without_a_quorum() -> Result<()> {
     })
 }
 
+/// The policy is declared only where the first login wins: the other one must be safe without a declaration.
 fn run(second_login_wins: bool, skip_fence: bool) -> Result<Verdict> {
     let mut array = FcArray::start()?;
     array.fabric.switch().second_login_wins = second_login_wins;
     Lab::with(layout(1, &format!("trial.skip_fence = {skip_fence}"))?, |lab| {
-        let cli = deploy(lab, &mut array, if second_login_wins { ",second-login-wins" } else { "" }, Some(SLOWNESS))?;
+        let cli = deploy(lab, &mut array, if second_login_wins { "" } else { ",first-login-wins" }, Some(SLOWNESS))?;
         let load = RunningLoad::start_paced(&lab.export(&cli, 1)?, 1, load_rest())?;
         let (mut spans, mut answers) = (Vec::new(), 0);
         for &fault in FAULTS.iter().cycle().take(TAKEOVERS).take_while(|_| load.shared.violations() == 0) {

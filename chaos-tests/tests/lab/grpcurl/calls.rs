@@ -151,6 +151,7 @@ pub const CALLS: &[Call] = &[
     answers("VhbaService/GetVhba", r#"{"name": "profiles/db-1/vhbas/hba0"}"#, &[]).remembering(&[("home", "/home/director")]),
     answers("VhbaService/RescanVhba", r#"{"name": "profiles/db-1/vhbas/hba0"}"#, &[("/vhba/session/director", r#""directors/{home}""#), ("/vhba/session/phase", r#""login""#)]),
     refuses("VhbaService/RescanVhba", r#"{"name": "profiles/db-1/vhbas/hba9"}"#, &["ErrorInfo", "hba9"]),
+    refuses("VhbaService/TestDuplicateLogin", r#"{"name": "profiles/db-1/vhbas/hba0", "director": "directors/{home}"}"#, &["ErrorInfo", "no working session"]),
     answers("VhbaService/MoveVhbaHome", r#"{"name": "profiles/db-1/vhbas/hba0", "director": "directors/{not:home}"}"#, &[("/vhba/home/director", r#""directors/{not:home}""#)]),
     answers("FailoverService/ListFailovers", r#"{"pageSize": 1}"#, &[("/failovers/0/moves/0/resource", r#""profiles/db-1/vhbas/hba0""#), ("/failovers/0/moves/0/from", r#""directors/{home}""#)]).remembering(&[("failover", "/failovers/0/name")]),
     answers("FailoverService/GetFailover", r#"{"name": "failovers/{failover}"}"#, &[("/moves/0/to", r#""directors/{not:home}""#), ("/operator", "{}")]),

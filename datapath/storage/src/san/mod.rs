@@ -30,6 +30,7 @@ pub mod chaos;
 pub mod fc;
 pub mod file;
 pub mod iscsi;
+mod port_groups;
 
 use std::os::fd::BorrowedFd;
 
@@ -100,6 +101,16 @@ pub struct LoginStatus {
     pub description: String,
     /// What the login is waiting for.
     pub problem: Option<String>,
+    /// Risks and limits of a login that works.
+    pub warnings: Vec<String>,
+}
+
+/// The result of a login with an identity that another director is using.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct DuplicateLogin {
+    pub is_accepted: bool,
+    /// The model, firmware and driver of the HBA. Empty for iSCSI.
+    pub initiator: String,
 }
 
 /// See [`San::array`].
@@ -122,6 +133,10 @@ pub trait Session: Send {
     /// Replaces [`San::array`] where the login chooses the target.
     fn array(&self) -> Option<u32> {
         None
+    }
+    /// Whether the driver repeats a command that gets BUSY or TASK SET FULL, so that a busy LUN seems not to answer.
+    fn hides_busy(&self) -> bool {
+        false
     }
     /// Since when it has waited in silence for something that a working target answers at once.
     fn unanswered_since(&self) -> Option<Nanos> {

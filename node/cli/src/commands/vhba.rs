@@ -239,7 +239,7 @@ fn facts_table(facts: Vec<(&'static str, String)>) -> Table {
 }
 
 fn session_facts(session: &v1::VhbaSession) -> Vec<(&'static str, String)> {
-    vec![
+    let mut facts = vec![
         ("director", short(&session.director)),
         ("phase", format!("{} for {}", session.phase, rough(Duration::from_millis(session.phase_ms)))),
         ("problem", or_nothing(&session.problem)),
@@ -250,7 +250,9 @@ fn session_facts(session: &v1::VhbaSession) -> Vec<(&'static str, String)> {
         ("commands", format!("{} done, {} held", session.commands, session.held)),
         ("read, written", format!("{}, {}", format_bytes(session.read_octets), format_bytes(session.written_octets))),
         ("last fence, ms", milliseconds(&session.phases)),
-    ]
+    ];
+    facts.extend(session.warnings.iter().map(|warning| ("WARNING", warning.clone())));
+    facts
 }
 
 fn path_facts(path: &v1::VhbaPath) -> Vec<(&'static str, String)> {

@@ -1,4 +1,4 @@
-//! vNICs and vHBAs: the same methods for both, and RescanVhba.
+//! vNICs and vHBAs: the same methods for both, and those that only vHBAs have.
 
 use tonic::{Request, Response};
 use twinrail_proto::domain::{Vhba, Vnic};
@@ -101,6 +101,14 @@ adapter_service! {
             let (head, v1::RescanVhbaRequest { name }) = Head::split(request);
             let vhba = self.rescan_vhba(&head, &name).await?;
             Ok(Response::new(v1::RescanVhbaResponse { vhba: Some(vhba) }))
+        }
+
+        async fn test_duplicate_login(
+            &self,
+            request: Request<v1::TestDuplicateLoginRequest>,
+        ) -> Reply<v1::TestDuplicateLoginResponse> {
+            let (head, v1::TestDuplicateLoginRequest { name, director }) = Head::split(request);
+            self.test_duplicate_login(&head, &name, &director).await.map(Response::new)
         }
     }
 }

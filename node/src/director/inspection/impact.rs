@@ -281,7 +281,7 @@ impl OnServer {
             }
             (SanKind::Fc { ports }, SanKind::Fc { ports: new_ports }) => {
                 let (Some(port), Some(new)) = (ports.get(home), new_ports.get(home)) else { return };
-                if (port.hba, &port.targets, port.second_login_wins) != (new.hba, &new.targets, new.second_login_wins) {
+                if (port.hba, &port.targets, port.policy) != (new.hba, &new.targets, new.policy) {
                     let text = format!("director {home} logs in again at {new}; I/O stops if that fails");
                     self.stops.push((vhba.id, Reason::SanLoginChanged, text));
                 }

@@ -21,6 +21,8 @@ use crate::monitor::profiles::network_of;
 
 /// A director answers from memory.
 const TIMEOUT: Duration = Duration::from_secs(1);
+/// They share one problem. `vhba show` has the others.
+const MAX_SAN_WARNINGS: usize = 3;
 
 #[derive(Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
@@ -82,10 +84,17 @@ pub fn answer(cluster: &Cluster, servers: &BTreeSet<Name>) -> Answer {
         servers: server_reports(cluster, servers),
         graces,
         sessions: sessions(core),
-        problems: settings.chain(webhook).collect(),
+        problems: settings.chain(webhook).chain(san_warnings(core)).collect(),
         version: core.monitor.snapshot().version,
         no_quorum: None,
     }
+}
+
+/// Many vHBAs usually have the same warning.
+fn san_warnings(core: &Core) -> impl Iterator<Item = Cause> {
+    let facts = core.vhbas.shared.facts().into_iter();
+    let texts: BTreeSet<String> = facts.flat_map(|(_, facts)| facts.warnings).collect();
+    texts.into_iter().take(MAX_SAN_WARNINGS).map(|text| Cause::new(Reason::SanPortWarning, text))
 }
 
 fn sessions(core: &Core) -> BTreeMap<AdapterId, Session> {

@@ -10,6 +10,7 @@
 //! That lease request is the confirmation step of the safety rule "Storage fence".
 
 mod convert;
+mod duplicate_login;
 mod home;
 mod homes;
 mod leases;
@@ -35,7 +36,7 @@ use twinrail_failover::lease::grantor_wait;
 use twinrail_proto::domain::{AdapterId, Epoch, Name, RailAddresses, San};
 use twinrail_proto::rail::ClusterTag;
 use twinrail_proto::rail::command::COMMAND_PORT;
-use twinrail_raft_store::state::State;
+use twinrail_raft_store::state::{State, Vocabulary};
 use twinrail_raft_store::store::StateView;
 use twinrail_storage::commands::rdma::DataPorts;
 use twinrail_storage::commands::tcp::{Listening, Refusals, TcpTargets};
@@ -151,7 +152,10 @@ impl Vhbas {
             let names = sans_in_use(&state, own);
             let sans: Vec<&San> = names.iter().filter_map(|it| Some(&state.sans().get(it)?.value)).collect();
             let ports = self.sans.ports(&sans, &self.own, renew);
-            self.sans.npiv.iter().for_each(|it| it.set_node_names(node_names(&state, own)));
+            if let Some(npiv) = &self.sans.npiv {
+                npiv.set_node_names(node_names(&state, own));
+                npiv.set_upgrading(state.level() < Vocabulary::RELEASE_0_4);
+            }
             self.spread.lock().forget_deleted(|it| state.adapter(it).is_some());
             vhba_table(&state, &ports, own)
         };

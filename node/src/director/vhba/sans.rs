@@ -211,7 +211,13 @@ fn other_portals(san: &San, own: &Name) -> Vec<SocketAddr> {
     others.flat_map(|(_, port)| port.portals.clone()).collect()
 }
 
-fn iscsi(port: &IscsiPort, login: &IscsiLogin, fence: SanFence, portals: Portals, vhba_chap: VhbaChap) -> IscsiSan {
+pub(super) fn iscsi(
+    port: &IscsiPort,
+    login: &IscsiLogin,
+    fence: SanFence,
+    portals: Portals,
+    vhba_chap: VhbaChap,
+) -> IscsiSan {
     let digest = |wanted| if wanted { DigestOffer::Require } else { DigestOffer::Never };
     let (header_digest, data_digest) = (digest(login.digests.header), digest(login.digests.data));
     IscsiSan {
@@ -233,7 +239,7 @@ fn chap(own: &ChapSecret, login: &IscsiLogin) -> Chap {
     Chap { name: own.user.clone(), secret: Secret::new(own.secret.clone()), target }
 }
 
-fn vhba_chap(san: &San) -> BTreeMap<Wwn, Chap> {
+pub(super) fn vhba_chap(san: &San) -> BTreeMap<Wwn, Chap> {
     let SanKind::Iscsi { login, .. } = &san.kind else { return BTreeMap::new() };
     login.vhba_chap.iter().map(|(wwpn, it)| (*wwpn, chap(it, login))).collect()
 }

@@ -8,10 +8,10 @@ use twinrail_failover::takeover::Phase;
 use twinrail_proto::domain::AdapterId;
 use twinrail_proto::grpc::internal::v1::home_service_server::HomeService;
 use twinrail_proto::grpc::internal::v1::{
-    PhaseTime, ReadTrafficRequest, RescanRequest, RescanResponse, VhbaSession, VhbaSessionsRequest,
-    VhbaSessionsResponse,
+    DuplicateLoginRequest, PhaseTime, ReadTrafficRequest, RescanRequest, RescanResponse, VhbaSession,
+    VhbaSessionsRequest, VhbaSessionsResponse,
 };
-use twinrail_proto::grpc::v1::{RestartDirectorRequest, RestartDirectorResponse, Traffic};
+use twinrail_proto::grpc::v1::{RestartDirectorRequest, RestartDirectorResponse, TestDuplicateLoginResponse, Traffic};
 
 use super::Facts;
 use crate::director::core::SharedCore;
@@ -50,6 +50,19 @@ impl HomeService for HomeEndpoint {
         self.core.vhbas.shared.rescan(adapter);
         Ok(Response::new(RescanResponse {}))
     }
+
+    async fn test_duplicate_login(
+        &self,
+        request: Request<DuplicateLoginRequest>,
+    ) -> Result<Response<TestDuplicateLoginResponse>, Status> {
+        let adapter = AdapterId(request.into_inner().adapter);
+        let test = self.core.vhbas.duplicate_login_test(adapter, &self.core.state.read());
+        let test = test.map_err(Status::failed_precondition)?;
+        tracing::warn!(director = %self.core.own, %adapter, "testing a duplicate login, as a client has requested");
+        let result = tokio::task::spawn_blocking(test).await.map_err(|error| Status::internal(error.to_string()))?;
+        let login = result.map_err(|end| Status::failed_precondition(end.to_string()))?;
+        Ok(Response::new(TestDuplicateLoginResponse { accepted: login.is_accepted, hba: login.initiator }))
+    }
 }
 
 fn session(adapter: AdapterId, facts: &Facts) -> VhbaSession {
@@ -58,6 +71,7 @@ fn session(adapter: AdapterId, facts: &Facts) -> VhbaSession {
         phase,
         phase_since,
         problem,
+        warnings,
         luns,
         counters,
         logins,
@@ -75,6 +89,7 @@ fn session(adapter: AdapterId, facts: &Facts) -> VhbaSession {
         phase: (*phase).to_owned(),
         phase_ms: milliseconds(Duration::from_nanos(monotonic_ns().saturating_sub(*phase_since))),
         problem: problem.clone(),
+        warnings: warnings.clone(),
         luns: luns.iter().filter_map(|it| it.number()).map(u32::from).collect(),
         commands: counters.commands,
         read_octets: counters.read_octets,

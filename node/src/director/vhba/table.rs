@@ -99,7 +99,7 @@ impl Port {
     }
 
     pub fn status(&self, wwpn: Wwn) -> LoginStatus {
-        let plain = |description| LoginStatus { description, problem: None };
+        let plain = |description| LoginStatus { description, problem: None, warnings: Vec::new() };
         match self {
             Self::Usable { san, .. } => san.status(wwpn).unwrap_or_else(|| plain(san.character().description)),
             Self::Unusable { .. } => plain(String::new()),

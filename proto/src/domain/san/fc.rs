@@ -11,7 +11,7 @@ use crate::domain::Wwn;
 /// A switch port has 256 addresses, and the HBA itself uses one.
 const MAX_NPIV_PORTS: u8 = 255;
 
-/// Text: `fc:HBA[,target=WWPN]...[,max-ports=N][,second-login-wins]`.
+/// Text: `fc:HBA[,target=WWPN]...[,max-ports=N][,first-login-wins|second-login-wins]`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FcPort {
     pub hba: FcHba,
@@ -19,8 +19,19 @@ pub struct FcPort {
     pub targets: BTreeSet<Wwn>,
     /// The maximum number of this SAN's vHBAs that are placed here.
     pub max_ports: u8,
-    /// The switch accepts the login of a WWPN that is already logged in, so a login proves nothing about the previous home.
-    pub second_login_wins: bool,
+    /// `None` if the operator has not declared it.
+    pub policy: Option<LoginPolicy>,
+}
+
+/// What a fabric does with the login of a WWPN that is already logged in.
+#[derive(Clone, Copy, Debug, Display, PartialEq, Eq)]
+pub enum LoginPolicy {
+    /// It rejects the login, so a successful login proves that the previous home is logged out.
+    #[display("first-login-wins")]
+    FirstWins,
+    /// It accepts the login. Directors assume this unless the other policy is declared.
+    #[display("second-login-wins")]
+    SecondWins,
 }
 
 #[derive(Clone, Copy, Debug, Display, PartialEq, Eq)]
@@ -40,13 +51,19 @@ impl FcPort {
             Some(number) => FcHba::Host(number.parse().ok()?),
             None => FcHba::Wwpn(name.parse().ok()?),
         };
-        let mut port = Self { hba, targets: BTreeSet::new(), max_ports: MAX_NPIV_PORTS, second_login_wins: false };
+        let mut port = Self { hba, targets: BTreeSet::new(), max_ports: MAX_NPIV_PORTS, policy: None };
         for word in words {
             match word.split_once('=') {
                 Some(("target", wwpn)) => _ = port.targets.insert(wwpn.parse().ok()?),
                 Some(("max-ports", count)) => port.max_ports = count.parse().ok()?,
-                None if word == "second-login-wins" => port.second_login_wins = true,
-                _ => return None,
+                Some(_) => return None,
+                None => {
+                    let policies = [LoginPolicy::FirstWins, LoginPolicy::SecondWins];
+                    let policy = policies.into_iter().find(|policy| policy.to_string() == word)?;
+                    if *port.policy.get_or_insert(policy) != policy {
+                        return None;
+                    }
+                }
             }
         }
         (port.max_ports > 0 && port.targets.len() <= MAX_PORTALS).then_some(port)
@@ -60,7 +77,7 @@ impl fmt::Display for FcPort {
         if self.max_ports != MAX_NPIV_PORTS {
             write!(f, ",max-ports={}", self.max_ports)?;
         }
-        f.write_str(if self.second_login_wins { ",second-login-wins" } else { "" })
+        self.policy.map_or(Ok(()), |policy| write!(f, ",{policy}"))
     }
 }
 
@@ -71,10 +88,14 @@ mod tests {
     #[test]
     fn ports_round_trip() {
         let wwpn = "21:00:00:24:ff:00:00:01";
-        for text in ["fc:host3".to_owned(), format!("fc:{wwpn},target={wwpn},max-ports=63,second-login-wins")] {
+        let full = format!("fc:{wwpn},target={wwpn},max-ports=63,second-login-wins");
+        for text in ["fc:host3", "fc:host3,first-login-wins", &full] {
             assert_eq!(text.parse::<SanPort>().unwrap().to_string(), text);
         }
-        for bad in ["fc:", "fc:host", "fc:../host3", "fc:host3,", "fc:host3,max-ports=0", "fc:host3,max-ports=256"] {
+        let both = "fc:host3,first-login-wins,second-login-wins";
+        for bad in
+            ["fc:", "fc:host", "fc:../host3", "fc:host3,", "fc:host3,max-ports=0", "fc:host3,max-ports=256", both]
+        {
             assert_eq!(bad.parse::<SanPort>(), Err(SanError::FcPort(bad.to_owned())));
         }
     }
@@ -86,7 +107,7 @@ mod tests {
             SanSpec::plain("fabric".parse().unwrap(), uplinks.into())
         };
         assert_eq!(SanSpec::from(spec("fc:host4").check().unwrap()), spec("fc:host4"));
-        for other in ["fc:host4,second-login-wins", "iscsi://192.0.2.7/iqn.a", "file:/san"] {
+        for other in ["fc:host4,first-login-wins", "iscsi://192.0.2.7/iqn.a", "file:/san"] {
             assert_eq!(spec(other).check().unwrap_err().field, "uplinks", "{other}");
         }
         let mut shared = spec("fc:host4");

@@ -14,7 +14,7 @@ use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
 
-pub use fc::{FcHba, FcPort};
+pub use fc::{FcHba, FcPort, LoginPolicy};
 pub use host_names::{port_with_addresses, portal_with_addresses};
 pub use lun::{LunChoice, LunNumber, MAX_LUNS};
 pub use port::{IscsiPort, MAX_PORTALS, SanPort, join_portals, read_portal};
@@ -112,8 +112,8 @@ pub enum SanError {
     )]
     Port(String),
     #[error(
-        "{0:?} is not a valid Fibre Channel port; expected fc:HBA[,target=WWPN][,max-ports=1..255][,second-login-wins], \
-         where HBA is a WWPN or a name such as host3"
+        "{0:?} is not a valid Fibre Channel port; expected fc:HBA[,target=WWPN][,max-ports=1..255]\
+         [,first-login-wins], where HBA is a WWPN or a name such as host3"
     )]
     FcPort(String),
     #[error("a SAN port must not contain credentials; use --chap-user and --chap-secret-file")]

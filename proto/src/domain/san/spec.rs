@@ -125,8 +125,10 @@ fn fc_kind(ports: BTreeMap<Name, FcPort>, fence: SanFence) -> Result<SanKind, Sa
     if fence == SanFence::Login {
         return Err(wrong("fence", "a Fibre Channel login does not abort earlier commands; use the LUN reset fence"));
     }
-    if ports.values().any(|it| it.second_login_wins) && !ports.values().all(|it| it.second_login_wins) {
-        return Err(wrong("uplinks", "second-login-wins describes the fabric; set it on all uplinks or on none"));
+    if let Some(policy) = ports.values().find_map(|port| port.policy)
+        && ports.values().any(|port| port.policy != Some(policy))
+    {
+        return Err(wrong("uplinks", format!("{policy} describes the fabric; set it on all uplinks or on none")));
     }
     let mut wwpns = BTreeSet::new();
     if ports.values().any(|it| matches!(it.hba, FcHba::Wwpn(wwpn) if !wwpns.insert(wwpn))) {

@@ -118,10 +118,14 @@ levels! {
     }
     SanPort {
         Self::Iscsi(IscsiPort { portals, target: _ }) => Vocabulary::SAN_ADDRESSING.when(portals.len() > 1),
-        Self::Fc(FcPort { hba, targets: _, max_ports: _, second_login_wins: _ }) => hba.level(),
+        Self::Fc(FcPort { hba, targets: _, max_ports: _, policy }) => hba.level().max(policy.level()),
         Self::File { folder: _ } => RELEASE_0_1,
     }
     FcHba { Self::Host(_) | Self::Wwpn(_) => RELEASE_0_3 }
+    LoginPolicy {
+        Self::SecondWins => RELEASE_0_3,
+        Self::FirstWins => RELEASE_0_4,
+    }
     SanFence { Self::LunReset | Self::Login => RELEASE_0_1 }
     ChapSecret { Self { user: _, secret: _ } => RELEASE_0_1 }
     SanDigests { Self { header: _, data: _ } => RELEASE_0_1 }

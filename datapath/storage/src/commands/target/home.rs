@@ -41,7 +41,18 @@ impl Target {
 
     /// [`News::Ready`], [`News::UnitAttention`] or [`News::Busy`].
     pub fn test_unit_ready(&mut self, lun: Lun, now: Nanos) {
-        self.begin_fence_command(FenceCommand::TestUnitReady(lun), now);
+        let test = FenceCommand::TestUnitReady(lun);
+        let mut pending = self.own_flights().filter(|(_, fence_command, _)| *fence_command == test);
+        // A second test is sent in case the first was lost. Further ones would only pile up in the driver.
+        let second = pending.nth(1).map(|(tag, ..)| tag).filter(|_| self.session.hides_busy());
+        drop(pending);
+        match second.and_then(|tag| Some((tag, self.tags.get_mut(&tag)?))) {
+            Some((tag, flight)) => {
+                flight.since = now;
+                self.told_late.remove(&tag);
+            }
+            None => self.begin_fence_command(test, now),
+        }
     }
 
     /// [`News::Reset`]. What the agent has in flight at this LUN is dead then, and its outcome unknown.
@@ -184,32 +195,41 @@ impl Target {
         }
     }
 
-    /// Ends the session when the target has lost a question, and says once that a LUN RESET takes long.
+    /// Ends the session if the target has lost a command of the fence. Reports a slow LUN RESET or a busy LUN once.
     pub(super) fn check_fence_commands(&mut self, now: Nanos) {
-        let flying = self.own_flights().map(|(_, fence_command, since)| (fence_command, since));
+        let flying = self.own_flights().filter(|(_, fence_command, _)| self.late_after(*fence_command).is_none());
+        let flying = flying.map(|(_, fence_command, since)| (fence_command, since));
         let lost = |(fence_command, since): (FenceCommand, Nanos)| {
             fence_command.command().is_some() && now >= since + fence_commands::WITHIN
         };
         if self.fence_commands.waiting().chain(flying).any(lost) {
             return self.session_ended(SessionEnd::Silent(Duration::from_nanos(fence_commands::WITHIN)));
         }
-        let late = |(tag, fence_command, since): (Tag, FenceCommand, Nanos)| match fence_command {
-            FenceCommand::Reset(lun) if now >= since + RESET_WITHIN && !self.told_resets.contains(&tag) => {
-                Some((tag, lun))
-            }
-            _ => None,
+        let is_late = |(tag, fence_command, since): &(Tag, FenceCommand, Nanos)| {
+            !self.told_late.contains(tag) && self.late_after(*fence_command).is_some_and(|limit| now >= since + limit)
         };
-        for (tag, lun) in self.own_flights().filter_map(late).collect::<Vec<_>>() {
-            self.told_resets.insert(tag);
-            self.tell(News::ResetUnanswered(lun));
+        for (tag, fence_command, _) in self.own_flights().filter(is_late).collect::<Vec<_>>() {
+            self.told_late.insert(tag);
+            self.tell(match fence_command {
+                FenceCommand::Reset(lun) => News::ResetUnanswered(lun),
+                test => News::Busy(test.lun()),
+            });
+        }
+    }
+
+    /// When an unanswered command is reported as late. `None` if it ends the session instead.
+    fn late_after(&self, fence_command: FenceCommand) -> Option<Nanos> {
+        match fence_command {
+            FenceCommand::Reset(_) => Some(RESET_WITHIN),
+            FenceCommand::TestUnitReady(_) if self.session.hides_busy() => Some(fence_commands::BUSY_FOR),
+            FenceCommand::TestUnitReady(_) | FenceCommand::ReportLuns => None,
         }
     }
 
     pub(super) fn next_fence_deadline(&self) -> Option<Nanos> {
-        let flying = self.own_flights().filter_map(|(tag, fence_command, since)| match fence_command {
-            FenceCommand::Reset(_) => (!self.told_resets.contains(&tag)).then_some(since + RESET_WITHIN),
-            _ => Some(since + fence_commands::WITHIN),
-        });
+        let flying = self.own_flights().filter(|(tag, ..)| !self.told_late.contains(tag));
+        let flying = flying
+            .map(|(_, fence_command, since)| since + self.late_after(fence_command).unwrap_or(fence_commands::WITHIN));
         flying.chain(self.fence_commands.next_deadline()).min()
     }
 

@@ -109,7 +109,7 @@ pub enum News {
     LunsChanged,
     UnitAttention(Lun),
     Ready(Lun),
-    /// It has had nothing but excuses for [`BUSY_FOR`], and is not asked any more.
+    /// It has been busy for [`BUSY_FOR`], and is not asked again.
     Busy(Lun),
     Reset {
         lun: Lun,
@@ -208,7 +208,8 @@ pub struct Target {
     listed: BTreeSet<Lun>,
     /// Since when lists lack some that were there before.
     lacking_since: Option<Nanos>,
-    told_resets: BTreeSet<Tag>,
+    /// The fence's commands that were reported as late.
+    told_late: BTreeSet<Tag>,
     told_drained: bool,
     counters: Counters,
     reports: Vec<Report>,
@@ -243,7 +244,7 @@ impl Target {
             rescanning: false,
             listed: BTreeSet::new(),
             lacking_since: None,
-            told_resets: BTreeSet::new(),
+            told_late: BTreeSet::new(),
             told_drained: false,
             counters: Counters::default(),
             reports: Vec::new(),

@@ -1,17 +1,11 @@
 //! A physical Fibre Channel port.
 
-use std::io;
-
-use twinrail_datapath_sys::ask_fc_service;
 use twinrail_proto::domain::{FcHba, UplinkState, Wwn};
 
-use super::problem::{Problem, failed};
+use super::problem::Problem;
 use super::sysfs::Node;
 
 const CLASS: &str = "/sys/class/fc_host";
-const DIRECTORY_SERVICE: u32 = 0xff_fffc;
-/// The Common Transport preamble of the name server's GID_PN request (FC-GS): the FC ID of a WWPN.
-const GID_PN: [u8; 16] = [1, 0, 0, 0, 0xfc, 2, 0, 0, 0x01, 0x21, 0, 1, 0, 0, 0, 0];
 
 /// The HBA with this SCSI host number.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -57,15 +51,6 @@ impl Hba {
     pub fn node(self) -> Node {
         Node(format!("{CLASS}/host{}", self.0).into())
     }
-
-    /// Asks the fabric's name server for the FC ID at which a WWPN is logged in.
-    pub fn look_up(self, wwpn: Wwn) -> Result<Option<u32>, Problem> {
-        let mut request = [0; 24];
-        request[..16].copy_from_slice(&GID_PN);
-        request[16..].copy_from_slice(&wwpn.to_u64().to_be_bytes());
-        let response = ask_fc_service(self.0, DIRECTORY_SERVICE, &request);
-        response.and_then(|it| parse_address(&it)).map_err(failed("query the fabric's name server"))
-    }
 }
 
 fn check(hba: &Node) -> Result<(), Problem> {
@@ -76,15 +61,6 @@ fn check(hba: &Node) -> Result<(), Problem> {
         None | Some(0) => Err(Problem::HbaWithoutNpiv),
         Some(limit) if hba.number("npiv_vports_inuse") >= Some(limit) => Err(Problem::HbaFull(limit)),
         Some(_) => Ok(()),
-    }
-}
-
-/// Only "unable to perform: port identifier or port name not registered" proves that a port is logged out.
-fn parse_address(response: &[u8; 64]) -> io::Result<Option<u32>> {
-    match response[8..20] {
-        [0x80, 0x02, .., domain, area, port] => Ok(Some(u32::from_be_bytes([0, domain, area, port]))),
-        [0x80, 0x01, _, _, _, 9, 1 | 2, ..] => Ok(None),
-        _ => Err(io::Error::other(format!("unexpected response {:02x?}", &response[8..16]))),
     }
 }
 
@@ -103,15 +79,5 @@ mod tests {
         assert!(matches!(after("port_state", "Online"), Err(Problem::HbaWithoutNpiv)));
         assert!(matches!(after("max_npiv_vports", "63"), Ok(())));
         assert!(matches!(after("npiv_vports_inuse", "63"), Err(Problem::HbaFull(63))));
-    }
-
-    #[test]
-    fn a_busy_or_silent_name_server_proves_nothing() {
-        let mut response = [0; 64];
-        assert!(parse_address(&response).is_err());
-        response[8..15].copy_from_slice(&[0x80, 1, 0, 0, 0, 5, 0]);
-        assert!(parse_address(&response).is_err());
-        response[13..15].copy_from_slice(&[9, 2]);
-        assert_eq!(parse_address(&response).unwrap(), None);
     }
 }

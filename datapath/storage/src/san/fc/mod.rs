@@ -9,22 +9,29 @@
 //! A port outlives its process, and the kernel logs it in again by itself. So a login is reported, and the fence begins,
 //! only when both of these hold (safety rule "Storage fence"):
 //! * The previous home's lease has ended. Its guard has then deleted the port, with the commands queued for it.
-//! * The fabric confirms that the previous port is not logged in. Where the first login wins, this login is the proof.
-//!   Where the second login wins, the name server is asked first.
+//! * The previous port is not logged in. The name server must not list the WWPN before the port is created, and must
+//!   list it afterwards, which shows that no zoning hides it. If the operator declares that the first login wins, the
+//!   login itself is the proof.
 //!
-//! A stand-in cannot wait for the home's lease, which a quorum may renew. It needs a fabric where the first login wins, and
-//! counts the wait from its own login: by then, the home has noticed that its port is logged out, or its guard has acted.
+//! A stand-in cannot wait for the home's lease, which a quorum may renew. It waits for the length of a lease from the
+//! proof of the logout: by then, the home has noticed that its port is logged out, or its guard has acted.
 //!
 //! Any transport error ends the session and deletes the port.
 
+mod choice;
+mod duplicate;
 mod guard;
 mod hba;
 mod leases;
 mod login;
+mod name_server;
+mod observed;
 mod ports;
 mod problem;
 mod session;
+mod survey;
 mod sysfs;
+mod target_port;
 mod unit;
 mod vport;
 mod worker;

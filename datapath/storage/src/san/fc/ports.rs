@@ -3,18 +3,20 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::process::Command;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use std::{fs, io};
 
 use twinrail_datapath::{Nanos, monotonic_ns};
 use twinrail_proto::domain::Wwn;
 
+use super::choice::Departure;
 use super::guard::Guard;
 use super::hba::Hba;
 use super::leases::{Leases, Message, PortLease};
 use super::problem::{Problem, failed};
 use super::vport::{PortName, Vport};
+use crate::lock;
 use crate::san::LoginStatus;
 
 /// The time that another director's guard has to act after the end of the lease.
@@ -49,6 +51,8 @@ struct State {
     node_names: BTreeMap<Wwn, Wwn>,
     stopped_after: Option<Duration>,
     claims: BTreeMap<Wwn, Option<LoginStatus>>,
+    departures: BTreeMap<Wwn, Departure>,
+    is_upgrading: bool,
 }
 
 /// The exclusive use of a WWPN at this director. Dropping it blocks until the port is deleted.
@@ -110,7 +114,32 @@ impl NpivPorts {
 
     /// Sets the WWNN for each WWPN.
     pub fn set_node_names(&self, node_names: BTreeMap<Wwn, Wwn>) {
-        lock(&self.state).node_names = node_names;
+        let state = &mut *lock(&self.state);
+        state.departures.retain(|wwpn, _| node_names.contains_key(wwpn));
+        state.node_names = node_names;
+    }
+
+    /// Sets whether the upgrade from 0.3 is unfinished. Until then, a fabric without a declared policy is used as in
+    /// 0.3, because `first-login-wins` cannot be declared yet.
+    pub fn set_upgrading(&self, is_upgrading: bool) {
+        lock(&self.state).is_upgrading = is_upgrading;
+    }
+
+    pub(super) fn is_upgrading(&self) -> bool {
+        lock(&self.state).is_upgrading
+    }
+
+    pub(super) fn node_name(&self, wwpn: Wwn) -> Result<Wwn, Problem> {
+        lock(&self.state).node_names.get(&wwpn).copied().ok_or(Problem::Closed)
+    }
+
+    /// The vHBA's last change of its target port.
+    pub(super) fn departure(&self, wwpn: Wwn) -> Option<Departure> {
+        lock(&self.state).departures.get(&wwpn).cloned()
+    }
+
+    pub(super) fn set_departure(&self, wwpn: Wwn, departure: Option<Departure>) {
+        lock(&self.state).departures.extend(departure.map(|departure| (wwpn, departure)));
     }
 
     /// Sets how long a previous home's lease may last after this director replaced it.
@@ -151,8 +180,7 @@ impl NpivPorts {
 }
 
 impl Claim {
-    pub fn create(&mut self, hba: Hba) -> Result<Vport, Problem> {
-        let wwnn = lock(&self.ports.state).node_names.get(&self.wwpn).copied().ok_or(Problem::Closed)?;
+    pub fn create(&mut self, hba: Hba, wwnn: Wwn) -> Result<Vport, Problem> {
         let (port, directory) = (PortName { hba, wwpn: self.wwpn, wwnn }, &self.ports.directory);
         if port.find().is_some() {
             return Err(failed("create the port")(io::Error::other("another program uses this WWPN on the HBA")));
@@ -166,6 +194,17 @@ impl Claim {
         port.create().map_err(failed("create the port (see the kernel log)"))
     }
 
+    /// Blocks until the port is deleted.
+    pub fn delete(&mut self) {
+        let Some(port) = self.created.take() else { return };
+        while let Err(error) = port.delete() {
+            tracing::warn!(wwpn = %self.wwpn, %error, "cannot delete an NPIV port yet; retrying");
+            std::thread::sleep(RETRY_DELETION);
+        }
+        // A remaining record is removed at the next start.
+        fs::remove_file(port.record(&self.ports.directory)).ok();
+    }
+
     pub fn show(&self, status: Option<LoginStatus>) {
         lock(&self.ports.state).claims.insert(self.wwpn, status);
     }
@@ -174,18 +213,7 @@ impl Claim {
 impl Drop for Claim {
     fn drop(&mut self) {
         self.show(None);
-        if let Some(port) = self.created {
-            while let Err(error) = port.delete() {
-                tracing::warn!(wwpn = %self.wwpn, %error, "cannot delete an NPIV port yet; retrying");
-                std::thread::sleep(RETRY_DELETION);
-            }
-            // A remaining record is removed at the next start.
-            fs::remove_file(port.record(&self.ports.directory)).ok();
-        }
+        self.delete();
         lock(&self.ports.state).claims.remove(&self.wwpn);
     }
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -1,10 +1,11 @@
-//! Why an NPIV port passes no commands.
+//! Why an NPIV port passes no commands, and the warnings about a port that works.
 
 use std::io;
 
 use twinrail_proto::domain::{FcHba, Wwn};
 
 use crate::san::SessionEnd;
+use crate::scsi::Lun;
 
 #[derive(Debug, thiserror::Error)]
 pub enum Problem {
@@ -22,8 +23,6 @@ pub enum Problem {
     FabricFull,
     #[error("waiting for the previous home's lease to end")]
     PreviousLease,
-    #[error("a takeover needs a quorum on a fabric where the second login wins")]
-    NeedsQuorum,
     #[error(
         "the fabric has not accepted the login (port state: {0}); if the previous home is hung, power it off or disable \
          its switch port; otherwise check the switch port's login limit"
@@ -32,8 +31,8 @@ pub enum Problem {
     #[error("the WWPN is still logged in at FC ID {0:06x}; power the previous home off or disable its switch port")]
     LoggedInElsewhere(u32),
     #[error(
-        "the name server hides this WWPN from the director's HBA, so it cannot confirm the previous home's logout; zone \
-         the HBA with the vHBA, or configure the switch to let the first login win"
+        "the name server hides this WWPN from the director's HBA, so it cannot confirm the previous home's logout; power the \
+         previous home off if it is hung, and then zone the HBA with the vHBA"
     )]
     NotZoned,
     #[error("no target presents a LUN; check the zoning, the array's LUN masking, and that the sg module is loaded")]
@@ -44,6 +43,10 @@ pub enum Problem {
     LoginLost,
     #[error("target {0} is no longer reachable")]
     TargetLost(Wwn),
+    #[error("target {from} is {state}, so the next login uses target {to}")]
+    BetterTarget { from: Wwn, to: Wwn, state: &'static str },
+    #[error("the LUN is above the limit of the HBA's driver")]
+    LunOutOfRange,
     #[error("a command failed in the transport (host status {0:#04x})")]
     Transport(u16),
     #[error("the target returned the unknown status {0:#04x}")]
@@ -54,6 +57,25 @@ pub enum Problem {
     Closed,
     #[error("cannot {operation}: {error}")]
     Io { operation: &'static str, error: io::Error },
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, thiserror::Error)]
+pub enum Warning {
+    #[error(
+        "the name server does not show the vHBAs to this director's HBA, which it must do after `twinrail cluster \
+         finalize`; zone the HBA with the vHBAs"
+    )]
+    NotZoned,
+    #[error(
+        "the device handler scsi_dh_{0} hides changes of LUN mappings, so a write can reach the wrong volume; blacklist \
+         the module on this director, and reboot it"
+    )]
+    DeviceHandler(String),
+    #[error(
+        "LUN {lun} of {wwpn} is above the limit of the HBA's driver and is not served; map it to a number below 256, or \
+         raise the module parameter lpfc_max_luns or ql2xmaxlun"
+    )]
+    LunOutOfRange { wwpn: Wwn, lun: Lun },
 }
 
 pub fn failed(operation: &'static str) -> impl FnOnce(io::Error) -> Problem {

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::io;
 use std::os::fd::{AsFd, BorrowedFd};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use twinrail_datapath::Nanos;
@@ -10,9 +11,11 @@ use twinrail_datapath_sys::{Epoll, Events};
 use twinrail_proto::domain::Wwn;
 
 use super::FcSan;
+use super::observed::Observed;
 use super::problem::{Problem, failed};
 use super::unit::{Task, Unit};
 use super::worker::{Done, Worker};
+use crate::lock;
 use crate::san::{NotTaken, Refused, Report, Session, SessionEnd, Tag, array_named};
 use crate::scsi::{Command, Lun, Opcode, TaskManagement};
 
@@ -28,22 +31,24 @@ pub struct FcSession {
     events: Events,
     /// `None` once the session has ended.
     worker: Option<Worker>,
-    /// The target and its first LUN, while the session is open.
+    /// The target and its LUN for REPORT LUNS, while the session is open.
     open: Option<(Wwn, Lun)>,
     units: BTreeMap<Lun, Unit>,
+    observed: Arc<Mutex<Observed>>,
     tasks: usize,
     reports: Vec<Report>,
 }
 
 impl FcSession {
     pub fn start(san: FcSan, wwpn: Wwn, since: Nanos) -> io::Result<Self> {
-        let (epoll, worker) = (Epoll::new()?, Worker::start(san, wwpn, since)?);
+        let observed = Arc::default();
+        let (epoll, worker) = (Epoll::new()?, Worker::start(san, wwpn, since, Arc::clone(&observed))?);
         epoll.add(worker.fd(), WORKER)?;
         let (events, units) = (Events::with_room_for(64), BTreeMap::new());
-        Ok(Self { epoll, events, worker: Some(worker), open: None, units, tasks: 0, reports: Vec::new() })
+        Ok(Self { epoll, events, worker: Some(worker), open: None, units, observed, tasks: 0, reports: Vec::new() })
     }
 
-    /// Returns the target's first LUN, if another task can be taken.
+    /// Returns the LUN for REPORT LUNS, if another task can be taken.
     fn check_room(&self) -> Result<Lun, NotTaken> {
         let (_, first_lun) = self.open.ok_or(NotTaken::NotOpen)?;
         if self.tasks < MAX_TASKS { Ok(first_lun) } else { Err(NotTaken::Full) }
@@ -76,7 +81,7 @@ impl FcSession {
                     self.on_done(done)?;
                 }
             } else if let Some(unit) = self.units.get_mut(&lun) {
-                unit.collect(&mut self.reports)?;
+                unit.collect(lun, &self.observed, &mut self.reports)?;
                 self.advance(lun)?;
             }
         }
@@ -88,6 +93,12 @@ impl FcSession {
             Done::LoggedIn { target, first_lun } => {
                 self.open = Some((target, first_lun));
                 self.reports.push(Report::LoggedIn);
+            }
+            Done::OutOfRange(lun) => {
+                self.units.remove(&lun).unwrap_or_default().reject(&mut self.reports);
+                if lock(&self.observed).out_of_range.insert(lun) {
+                    self.reports.push(Report::LunsChanged);
+                }
             }
             Done::Opened(lun, devices) if devices.is_empty() => {
                 self.units.remove(&lun).unwrap_or_default().reject(&mut self.reports);
@@ -154,6 +165,10 @@ impl Session for FcSession {
     /// The port is deleted in the background. The next login waits for that, at any director.
     fn log_out(&mut self, _now: Nanos) {
         self.end(SessionEnd::LoggedOut);
+    }
+
+    fn hides_busy(&self) -> bool {
+        true
     }
 
     fn array(&self) -> Option<u32> {

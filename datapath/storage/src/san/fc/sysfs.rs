@@ -39,3 +39,15 @@ impl Node {
         File::options().write(true).open(self.0.join(attribute))?.write_all(value.as_bytes())
     }
 }
+
+/// A directory with these files and contents.
+#[cfg(test)]
+pub fn fake_tree(files: &[(&str, &str)]) -> tempfile::TempDir {
+    let tree = tempfile::tempdir().unwrap();
+    for (name, content) in files {
+        let path = tree.path().join(name);
+        fs::create_dir_all(path.parent().unwrap()).unwrap();
+        fs::write(path, format!("{content}\n")).unwrap();
+    }
+    tree
+}

@@ -6,12 +6,15 @@
 
 use std::collections::VecDeque;
 use std::io::ErrorKind;
+use std::sync::Mutex;
 
 use twinrail_datapath::Nanos;
 use twinrail_datapath_sys::{ScsiCompletion, ScsiGeneric};
 
+use super::observed::Observed;
 use super::problem::{Problem, failed};
 use super::worker::Job;
+use crate::lock;
 use crate::san::{Report, Tag};
 use crate::scsi::{
     Cdb, Command, Lun, Residual, Response, Sense, SenseCode, SenseKey, Status, TaskAnswer, TaskFunction,
@@ -21,6 +24,7 @@ use crate::scsi::{
 pub const FILES_PER_LUN: usize = 2;
 /// Longer than Twinrail's own timeouts: the kernel's error handler may reset the HBA, and with it other vHBAs.
 const KERNEL_TIMEOUT_MS: u32 = 2 * 86_400_000;
+const DID_ERROR: u16 = 0x07;
 
 pub type Device = ScsiGeneric<(Tag, Cdb)>;
 
@@ -63,10 +67,13 @@ impl Unit {
         Ok(None)
     }
 
-    pub fn collect(&mut self, reports: &mut Vec<Report>) -> Result<(), Problem> {
+    pub fn collect(&mut self, lun: Lun, observed: &Mutex<Observed>, reports: &mut Vec<Report>) -> Result<(), Problem> {
         for device in &mut self.devices {
             while let Some(done) = device.complete().map_err(failed("read from an sg device"))? {
-                Report::completed(done.context.0, response(done)?, reports);
+                let (tag, cdb) = done.context;
+                let mut response = response(done)?;
+                lock(observed).on_response(lun, &cdb, &mut response);
+                Report::completed(tag, response, reports);
             }
         }
         Ok(())
@@ -90,7 +97,7 @@ impl Unit {
 }
 
 /// Returns a response if the kernel did not accept the command.
-fn submit(device: &mut Device, tag: Tag, command: &Command) -> Result<Option<Response>, Problem> {
+pub fn submit(device: &mut Device, tag: Tag, command: &Command) -> Result<Option<Response>, Problem> {
     let Command { cdb, data_out, data_in_length, .. } = command;
     match device.submit((tag, *cdb), cdb.bytes(), data_out, *data_in_length, KERNEL_TIMEOUT_MS) {
         Ok(()) => Ok(None),
@@ -107,15 +114,19 @@ fn illegal(code: SenseCode) -> Response {
     Response::check_condition(Sense::illegal_request(code))
 }
 
-fn response(done: ScsiCompletion<(Tag, Cdb)>) -> Result<Response, Problem> {
+pub fn response(done: ScsiCompletion<(Tag, Cdb)>) -> Result<Response, Problem> {
     let ScsiCompletion { context: (_, cdb), status, host_status, sense, mut data_in, residual } = done;
     let status = Status::try_from(status).map_err(|_| Problem::Status(status))?;
+    let sense = Sense::parse(&sense).ok().filter(|_| status == Status::CheckCondition);
+    let is_failure =
+        |sense: Sense| !matches!(sense.key, SenseKey::NoSense | SenseKey::RecoveredError | SenseKey::Completed);
     match (host_status, status) {
         // Some drivers, and Linux before 6.1, add a host status to these responses of the target.
         (0, _) | (_, Status::ReservationConflict) | (0x10..=0x13, Status::CheckCondition) => {}
+        // lpfc and qla2xxx suspect dropped frames if a failed read has no residual. A failure has no data to lose.
+        (DID_ERROR, _) if sense.is_some_and(is_failure) => {}
         _ => return Err(Problem::Transport(host_status)),
     }
-    let sense = Sense::parse(&sense).ok().filter(|_| status == Status::CheckCondition);
     let has_data = status == Status::Good || sense.as_ref().is_some_and(|it| it.key == SenseKey::RecoveredError);
     let received = data_in.len();
     data_in.truncate(match (cdb.bytes(), data_in.as_slice()) {
@@ -126,4 +137,32 @@ fn response(done: ScsiCompletion<(Tag, Cdb)>) -> Result<Response, Problem> {
     });
     let residual = Residual::between(data_in.len(), received + residual as usize);
     Ok(Response { status, sense, data_in: data_in.into(), residual })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// As `lpfc_handle_fcp_err` and `qla2x00_status_entry` in Linux 6.1 complete a read that has fewer data than the
+    /// array's residual implies.
+    fn incomplete_read(key: Option<SenseKey>) -> Result<Response, Problem> {
+        response(ScsiCompletion {
+            context: (Tag(1), Cdb::read_16(0, 1)),
+            status: key.map_or(Status::Good, |_| Status::CheckCondition).to_u8(),
+            host_status: DID_ERROR,
+            sense: key.map(|key| Sense::new(key, SenseCode::NONE).to_fixed().to_vec()).unwrap_or_default(),
+            data_in: Vec::new(),
+            residual: 512,
+        })
+    }
+
+    #[test]
+    fn an_error_of_the_array_passes_with_a_driver_error_but_a_success_does_not() {
+        for key in [SenseKey::UnitAttention, SenseKey::NotReady, SenseKey::IllegalRequest, SenseKey::MediumError] {
+            assert_eq!(incomplete_read(Some(key)).unwrap().sense.unwrap().key, key);
+        }
+        for key in [None, Some(SenseKey::NoSense), Some(SenseKey::RecoveredError)] {
+            assert!(matches!(incomplete_read(key), Err(Problem::Transport(DID_ERROR))), "{key:?}");
+        }
+    }
 }

@@ -1,4 +1,4 @@
-//! An NPIV port in the kernel, and the targets and LUNs below it.
+//! An NPIV port in the kernel. Its targets and LUNs are below it:
 //!
 //! ```text
 //!   host3/vport-3:0-7/host9/rport-9:0-1/target9:0:0/9:0:0:1/scsi_generic/sg4
@@ -9,13 +9,12 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
-use twinrail_datapath_sys::ScsiGeneric;
 use twinrail_proto::domain::Wwn;
 
 use super::hba::Hba;
-use super::problem::{Problem, failed};
+use super::problem::Problem;
 use super::sysfs::Node;
-use crate::scsi::Lun;
+use super::target_port::TargetPort;
 
 /// Identifies a port, whether or not it exists.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -26,14 +25,6 @@ pub struct PortName {
 }
 
 pub struct Vport(Node);
-
-/// A target port to which an NPIV port is logged in.
-#[derive(Clone, PartialEq, Eq)]
-pub struct TargetPort {
-    pub wwpn: Wwn,
-    host: Node,
-    rport: Node,
-}
 
 impl PortName {
     /// The empty file that marks the port as Twinrail's. The udev rule depends on its name.
@@ -97,51 +88,9 @@ impl Vport {
     /// The reachable targets, ordered by WWPN.
     pub fn targets(&self) -> Vec<TargetPort> {
         let Some(host) = self.0.children("host").next() else { return Vec::new() };
-        let target = |rport: Node| {
-            let attributes = rport.class("fc_remote_ports");
-            let wwpn = attributes.text("port_name").parse().ok()?;
-            let usable = attributes.text("roles").contains("FCP Target") && attributes.text("port_state") == "Online";
-            usable.then(|| TargetPort { wwpn, host: host.clone(), rport })
-        };
-        let mut targets: Vec<TargetPort> = host.children("rport-").filter_map(target).collect();
+        let mut targets: Vec<TargetPort> =
+            host.children("rport-").filter_map(|rport| TargetPort::new(&host, rport)).collect();
         targets.sort_by_key(|it| it.wwpn);
         targets
     }
-}
-
-impl TargetPort {
-    /// Makes the kernel fail queued commands when the target is lost, instead of keeping them for the next login.
-    pub fn fail_fast(&self) -> Result<(), Problem> {
-        self.rport.class("fc_remote_ports").set("fast_io_fail_tmo", "0").map_err(failed("set fast_io_fail_tmo"))
-    }
-
-    pub fn first_lun(&self) -> Option<Lun> {
-        self.devices().map(|it| it.0).min().map(|it| Lun::from_bytes(swap_levels(it).to_be_bytes()))
-    }
-
-    /// Opens a LUN, after a scan if the kernel does not know it yet. `None`: the target has no such LUN.
-    pub fn open<T>(&self, lun: Lun) -> Result<Option<ScsiGeneric<T>>, Problem> {
-        let number = swap_levels(u64::from_be_bytes(lun.bytes()));
-        let find = || self.devices().find(|it| it.0 == number);
-        if find().is_none() {
-            let id = self.rport.class("fc_remote_ports").text("scsi_target_id");
-            self.host.class("scsi_host").set("scan", &format!("- {id} {number}")).map_err(failed("scan for a LUN"))?;
-        }
-        let Some((_, node)) = find() else { return Ok(None) };
-        let device = ScsiGeneric::open(&Path::new("/dev").join(node.name())).map_err(failed("open an sg device"))?;
-        // If the port was deleted meanwhile, the device's name may belong to another vHBA.
-        if node.0.exists() { Ok(Some(device)) } else { Err(Problem::LoginLost) }
-    }
-
-    /// The kernel's number and the sg device of each LUN.
-    fn devices(&self) -> impl Iterator<Item = (u64, Node)> {
-        self.rport.children("target").flat_map(|it| it.children("")).filter_map(|it| {
-            Some((it.name().rsplit_once(':')?.1.parse().ok()?, it.join("scsi_generic").children("sg").next()?))
-        })
-    }
-}
-
-/// Converts between a LUN and the kernel's number for it, which has the four 16-bit levels in reverse order.
-fn swap_levels(lun: u64) -> u64 {
-    (0..4).fold(0, |swapped, level| swapped << 16 | (lun >> (16 * level)) & 0xffff)
 }

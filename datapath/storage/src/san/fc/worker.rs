@@ -2,8 +2,8 @@
 
 use std::io;
 use std::os::fd::AsFd;
-use std::sync::Arc;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, TryRecvError, sync_channel};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use twinrail_datapath::Nanos;
@@ -12,10 +12,11 @@ use twinrail_proto::domain::Wwn;
 
 use super::FcSan;
 use super::login::Login;
-use super::problem::Problem;
+use super::observed::Observed;
+use super::problem::{Problem, failed};
 use super::session::MAX_TASKS;
+use super::target_port::TargetPort;
 use super::unit::{Device, FILES_PER_LUN};
-use super::vport::TargetPort;
 use crate::san::Tag;
 use crate::scsi::{Lun, TaskAnswer};
 
@@ -33,6 +34,8 @@ pub enum Done {
     },
     /// Without devices if the LUN does not exist.
     Opened(Lun, Vec<Device>),
+    /// The HBA's driver cannot address the LUN.
+    OutOfRange(Lun),
     Reset(Lun, Tag, TaskAnswer),
 }
 
@@ -43,16 +46,16 @@ pub struct Worker {
 }
 
 impl Worker {
-    pub fn start(san: FcSan, wwpn: Wwn, since: Nanos) -> io::Result<Self> {
+    pub fn start(san: FcSan, wwpn: Wwn, since: Nanos, observed: Arc<Mutex<Observed>>) -> io::Result<Self> {
         let ((jobs, their_jobs), (sender, results)) = (sync_channel(MAX_TASKS), sync_channel(MAX_TASKS));
         let wake = Arc::new(EventFd::new()?);
         let worker = Self { jobs, results, wake: Arc::clone(&wake) };
-        let report = move |result| sender.send(result).map(|()| wake.wake()).map_err(|_| Problem::Closed);
+        let reporter = Reporter { results: sender, wake };
         std::thread::Builder::new().name("fc-port".into()).spawn(move || {
-            if let Ok(mut login) = Login::new(&san, wwpn, &their_jobs)
-                && let Err(problem) = serve(&mut login, since, &their_jobs, |done| report(Ok(done)))
+            if let Ok(mut login) = Login::new(&san, wwpn, &their_jobs, &observed)
+                && let Err(problem) = serve(&mut login, since, &their_jobs, &reporter)
             {
-                report(Err(problem)).ok();
+                reporter.send(Err(problem)).ok();
             }
         })?;
         Ok(worker)
@@ -78,39 +81,60 @@ impl Worker {
     }
 }
 
-fn serve(
-    login: &mut Login<'_>,
-    since: Nanos,
-    jobs: &Receiver<Job>,
-    report: impl Fn(Done) -> Result<(), Problem>,
-) -> Result<(), Problem> {
+/// Passes results to the session.
+#[derive(Clone)]
+struct Reporter {
+    results: SyncSender<Result<Done, Problem>>,
+    wake: Arc<EventFd>,
+}
+
+impl Reporter {
+    fn send(&self, result: Result<Done, Problem>) -> Result<(), Problem> {
+        self.results.send(result).map(|()| self.wake.wake()).map_err(|_| Problem::Closed)
+    }
+}
+
+fn serve(login: &mut Login<'_>, since: Nanos, jobs: &Receiver<Job>, reporter: &Reporter) -> Result<(), Problem> {
     let nexus = login.establish(since)?;
-    report(Done::LoggedIn { target: nexus.target.wwpn, first_lun: nexus.first_lun })?;
+    reporter.send(Ok(Done::LoggedIn { target: nexus.target.wwpn, first_lun: nexus.first_lun }))?;
     loop {
         let done = match jobs.recv_timeout(CHECK_EVERY) {
-            Ok(job) => Some(execute(job, &nexus.target)?),
+            Ok(Job::Open(lun)) => open(&nexus.target, lun, reporter)?,
+            Ok(Job::Reset(lun, tag)) => Some(Done::Reset(lun, tag, reset(&nexus.target, lun)?)),
             Err(RecvTimeoutError::Timeout) => None,
             Err(RecvTimeoutError::Disconnected) => return Ok(()),
         };
         // Before the report: the LUNs of a lost target must not appear to have been removed.
-        login.check(&nexus)?;
-        done.map_or(Ok(()), &report)?;
+        let targets = login.check(&nexus)?;
+        done.map_or(Ok(()), |done| reporter.send(Ok(done)))?;
+        login.reconsider(&nexus, &targets)?;
     }
 }
 
-fn execute(job: Job, target: &TargetPort) -> Result<Done, Problem> {
-    match job {
-        Job::Open(lun) => {
-            let devices = (0..FILES_PER_LUN).map_while(|_| target.open(lun).transpose());
-            Ok(Done::Opened(lun, devices.collect::<Result<_, _>>()?))
-        }
-        Job::Reset(lun, tag) => {
-            let answer = match target.open::<()>(lun)?.map(|it| it.reset_lun()) {
-                Some(Ok(())) => TaskAnswer::Complete,
-                Some(Err(_)) => TaskAnswer::Rejected,
-                None => TaskAnswer::NoSuchLun,
-            };
-            Ok(Done::Reset(lun, tag, answer))
-        }
+/// Returns a result only if there is no such LUN. Otherwise another thread reports it, because the disk driver of a busy
+/// LUN may take minutes to unbind.
+fn open(target: &TargetPort, lun: Lun, reporter: &Reporter) -> Result<Option<Done>, Problem> {
+    match target.scan(lun) {
+        Err(Problem::LunOutOfRange) => return Ok(Some(Done::OutOfRange(lun))),
+        scanned => scanned?,
     }
+    let devices = (0..FILES_PER_LUN).map_while(|_| target.open(lun).transpose()).collect::<Result<Vec<_>, _>>()?;
+    if devices.is_empty() {
+        return Ok(Some(Done::Opened(lun, devices)));
+    }
+    let (target, reporter) = (target.clone(), reporter.clone());
+    let unbind = move || {
+        target.unbind_disk(lun);
+        reporter.send(Ok(Done::Opened(lun, devices))).ok();
+    };
+    std::thread::Builder::new().name("fc-unbind".into()).spawn(unbind).map_err(failed("start a thread"))?;
+    Ok(None)
+}
+
+fn reset(target: &TargetPort, lun: Lun) -> Result<TaskAnswer, Problem> {
+    Ok(match target.open::<()>(lun)?.map(|device| device.reset_lun()) {
+        Some(Ok(())) => TaskAnswer::Complete,
+        Some(Err(_)) => TaskAnswer::Rejected,
+        None => TaskAnswer::NoSuchLun,
+    })
 }

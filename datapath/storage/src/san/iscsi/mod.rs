@@ -20,6 +20,7 @@
 mod alua;
 mod connection;
 mod discovery;
+mod duplicate;
 pub mod engine;
 mod former;
 pub mod login;

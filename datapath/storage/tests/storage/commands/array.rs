@@ -37,6 +37,10 @@ pub struct State {
     pub manages_nothing: bool,
     /// Answers BUSY to what is about no block.
     pub busy: bool,
+    /// Its driver repeats a command that gets BUSY, as Linux does for Fibre Channel.
+    pub hides_busy: bool,
+    /// The LBA of a command that ends its session at once.
+    pub fatal: Option<u64>,
     /// What the next command meets.
     pub attention: Option<SenseCode>,
     /// What REPORT LUNS says.
@@ -62,6 +66,8 @@ impl Array {
             forgets: false,
             manages_nothing: false,
             busy: false,
+            hides_busy: false,
+            fatal: None,
             attention: None,
             shown: BTreeSet::new(),
             random,
@@ -139,7 +145,7 @@ impl Login {
 impl Session for ArraySession {
     fn submit(&mut self, tag: Tag, command: Command, now: Nanos) -> Result<(), Refused> {
         let mut state = self.array.lock();
-        let State { logins, depth, longest, forgets, busy, attention, shown, random, .. } = &mut *state;
+        let State { logins, depth, longest, forgets, busy, attention, shown, random, fatal, .. } = &mut *state;
         let login = logins.get_mut(&self.number).expect("a login");
         if let Some(code) = attention.take() {
             let response = Response::check_condition(Sense::unit_attention(code));
@@ -160,6 +166,11 @@ impl Session for ArraySession {
         }
         login.given.push((command.lun, id(&command)));
         let due = now + random.random_range(0..=*longest);
+        if *fatal == Some(id(&command)) {
+            login.fenced = true;
+            login.flying.clear();
+            login.reports.push((0, Report::Ended(SessionEnd::Closed)));
+        }
         if login.fenced || *forgets {
             return Ok(());
         }
@@ -203,6 +214,10 @@ impl Session for ArraySession {
     }
 
     fn log_out(&mut self, _now: Nanos) {}
+
+    fn hides_busy(&self) -> bool {
+        self.array.lock().hides_busy
+    }
 
     fn fd(&self) -> Option<BorrowedFd<'_>> {
         None

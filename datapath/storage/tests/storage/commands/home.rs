@@ -170,6 +170,21 @@ fn a_unit_that_is_busy_ends_no_session() {
     assert_eq!((pair.news.as_slice(), pair.ended), (&[News::Busy(lun(0))][..], 0));
 }
 
+#[test]
+fn a_unit_whose_driver_hides_that_it_is_busy_ends_no_session_either() {
+    let mut pair = showing(&[0]);
+    pair.array.lock().hides_busy = true;
+    pair.array.lock().longest = 60 * SECOND;
+    for _ in 0..10 {
+        pair.target.test_unit_ready(lun(0), pair.now);
+        pair.pass_steps(21, 100 * MS);
+        assert_eq!((std::mem::take(&mut pair.news), pair.ended), (vec![News::Busy(lun(0))], 0));
+    }
+    assert_eq!(pair.target.in_flight(), 2);
+    pair.pass(60 * SECOND);
+    assert_eq!((pair.news.first(), pair.ended), (Some(&News::Ready(lun(0))), 0));
+}
+
 /// More commands than the agent has room for go by one whose LUN is not admitted.
 #[test]
 fn commands_to_a_lun_whose_fence_takes_long_are_told_so_and_hold_up_no_others() {

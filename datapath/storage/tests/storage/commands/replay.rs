@@ -1,10 +1,12 @@
 //! Lost responses, and replay to a new home.
 
 use twinrail_proto::rail::command::{CommandNumber, RefusalCause};
-use twinrail_storage::commands::initiator::{Effect, other_array, outcome_unknown};
+use twinrail_storage::commands::initiator::{
+    Effect, MAX_LOSSES, MAX_PROMPT_LOSSES, lost_too_often, other_array, outcome_unknown,
+};
 use twinrail_storage::commands::target::TargetConfig;
 use twinrail_storage::san::SessionEnd;
-use twinrail_storage::scsi::{Lun, TaskAnswer, TaskFunction, TaskManagement};
+use twinrail_storage::scsi::{Lun, SenseCode, TaskAnswer, TaskFunction, TaskManagement};
 
 use super::pair::{Pair, compare_and_write, serving, write};
 use crate::support::{MS, SECOND, target_config};
@@ -67,6 +69,51 @@ fn another_session_of_the_same_home_is_sent_what_another_home_would_be() {
     assert!(pair.others.contains(&Effect::Managed { number: 1, answer: TaskAnswer::Rejected, ended: vec![] }));
     assert_eq!(pair.sorted_answers(), [1, 2, 3, 4]);
     assert_eq!([1, 2, 3, 4].map(|it| pair.given(it)), [2, 1, 2, 1]);
+}
+
+#[test]
+fn a_command_that_ends_every_session_fails_and_the_others_complete() {
+    for is_withheld in [false, true] {
+        let mut pair = Pair::with_longest(10 * MS);
+        pair.array.lock().fatal = Some(2);
+        pair.agent.withhold_replays(Lun::ZERO, is_withheld);
+        let mut open: Vec<_> = (1..=3).map(|lba| (pair.submit(write(lba)), lba)).collect();
+        let mut results = Vec::new();
+        let mut logins = 1;
+        for _ in 0..1000 {
+            pair.pass(MS);
+            if pair.ended == logins {
+                logins += 1;
+                pair.log_in_again(logins as u64);
+            }
+            for (number, response) in std::mem::take(&mut pair.completed) {
+                let lba = open.iter().find(|(open, _)| *open == number).expect("submitted").1;
+                match response.sense_code() {
+                    Some(SenseCode::NEXUS_LOSS) => open.push((pair.submit(write(lba)), lba)),
+                    _ => results.push((lba, response.is_good(), response == lost_too_often())),
+                }
+            }
+        }
+        results.sort_unstable();
+        assert_eq!(results, [(1, true, false), (2, false, true), (3, true, false)], "withheld: {is_withheld}");
+        assert_eq!(pair.ended, usize::from(MAX_PROMPT_LOSSES));
+    }
+}
+
+#[test]
+fn a_command_outlasts_many_sessions_that_time_out_but_not_all() {
+    let mut pair = Pair::new();
+    pair.array.lock().forgets = true;
+    pair.submit(write(1));
+    for login in 1..=u64::from(MAX_LOSSES) {
+        assert_eq!(pair.completed, []);
+        pair.pass(6 * SECOND);
+        pair.array.end(login, SessionEnd::Closed);
+        pair.pass(MS);
+        pair.log_in_again(login + 1);
+        pair.pass_steps(50, MS);
+    }
+    assert_eq!(pair.completed, [(CommandNumber(1), lost_too_often())]);
 }
 
 #[test]

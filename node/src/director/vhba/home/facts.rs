@@ -27,6 +27,7 @@ pub struct Facts {
     /// Since when it is in this phase.
     pub phase_since: Nanos,
     pub problem: String,
+    pub warnings: Vec<String>,
     pub luns: BTreeSet<ScsiLun>,
     pub counters: Counters,
     pub logins: u64,
@@ -54,6 +55,7 @@ impl Home {
             phase: self.phase.0,
             phase_since: self.phase.1,
             problem: status.problem.unwrap_or_else(|| self.problem.clone()),
+            warnings: status.warnings,
             luns: self.luns.clone(),
             counters,
             logins: self.logins,

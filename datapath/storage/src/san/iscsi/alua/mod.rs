@@ -11,7 +11,6 @@
 //! optimised for the most. Leaving is a lost session to the layers above, with its fence and its replay. The array alone
 //! changes states: nothing here sends SET TARGET PORT GROUPS.
 
-mod groups;
 mod survey;
 
 use std::net::{SocketAddr, TcpStream};
@@ -21,9 +20,9 @@ use twinrail_datapath::Nanos;
 use twinrail_datapath_sys::begin_connection;
 
 use super::portals::Place;
+use crate::san::port_groups::{Cost, cost};
 use crate::san::{NotTaken, Refused, Report, Session, SessionEnd, Tag};
 use crate::scsi::{Command, Lun, Opcode, Response, SenseCode, SenseKey, TaskManagement};
-use groups::{Cost, cost};
 use survey::{LATER, SOON, Survey};
 
 /// Tags from here on are questions. A home counts its own from 1.

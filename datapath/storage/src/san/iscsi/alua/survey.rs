@@ -4,7 +4,7 @@ use std::collections::{BTreeSet, VecDeque};
 
 use twinrail_datapath::Nanos;
 
-use super::groups::{Membership, States, parse_group, parse_states};
+use crate::san::port_groups::{Membership, ROOM, States, parse_group, parse_states, suggests_change};
 use crate::scsi::designators::IDENTIFICATION;
 use crate::scsi::{Cdb, Command, Lun, Opcode, Response, SenseCode, SenseKey};
 
@@ -17,18 +17,9 @@ pub const SOON: Nanos = SECOND / 2;
 pub const LATER: Nanos = 10 * SECOND;
 /// Unit attentions in one round, for each LUN.
 const MOST_ATTENTIONS: u8 = 4;
-/// Room for the designators, and for 64 groups of 14 ports.
-const ROOM: u16 = 4096;
 
 /// A takeover sends these before its LUN RESET, which would end a question.
 const OF_THE_FENCE: [Opcode; 2] = [Opcode::TEST_UNIT_READY, Opcode::REPORT_LUNS];
-const CHANGES: [SenseCode; 5] = [
-    SenseCode::OFFLINE,
-    SenseCode::ACCESS_STATE_CHANGED,
-    SenseCode::PORT_IN_TRANSITION,
-    SenseCode::PORT_ON_STANDBY,
-    SenseCode::PORT_UNAVAILABLE,
-];
 
 #[derive(Default)]
 pub struct Survey {
@@ -87,7 +78,7 @@ impl Survey {
 
     /// A command that is not a question was answered.
     pub fn heard(&mut self, response: &Response) {
-        if response.sense_code().is_some_and(|it| CHANGES.contains(&it)) {
+        if suggests_change(response) {
             (self.changed, self.doubted) = (true, true);
         }
     }

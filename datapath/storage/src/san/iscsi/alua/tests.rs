@@ -4,10 +4,10 @@ use std::sync::{Arc, Mutex};
 
 use proptest::prelude::*;
 
-use super::groups::{parse_group, parse_states};
 use super::*;
 use crate::san::SessionId;
 use crate::san::iscsi::Portals;
+use crate::san::port_groups::{parse_group, parse_states};
 use crate::scsi::{Cdb, Sense, TaskAnswer, TaskFunction};
 
 const OPTIMIZED: u8 = 0;

@@ -1,12 +1,14 @@
-//! Target port groups: what a unit says of them, and what it costs to go by each.
+//! Target port groups (ALUA): their access states, and the cost of using a port. iSCSI and Fibre Channel share this.
 
 use std::collections::BTreeMap;
 
-use crate::scsi::Lun;
 use crate::scsi::designators::designators;
+use crate::scsi::{Lun, Response, SenseCode};
 
 /// The DESIGNATOR TYPE of a target port group (SPC-4, 7.8.6.8).
 const PORT_GROUP: u8 = 5;
+/// The buffer for a survey's commands: enough for the designators, and for 64 groups of 14 ports.
+pub const ROOM: u16 = 4096;
 
 /// The asymmetric access state of a group, the best first (SPC-4, 5.15.2.4).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -28,6 +30,29 @@ pub type States = BTreeMap<Lun, BTreeMap<u16, Access>>;
 pub struct Cost {
     pub blocked: usize,
     pub non_optimized: usize,
+}
+
+impl FromIterator<Access> for Cost {
+    fn from_iter<T: IntoIterator<Item = Access>>(luns: T) -> Self {
+        let mut cost = Self::default();
+        for access in luns {
+            cost.blocked += usize::from(access == Access::Blocked);
+            cost.non_optimized += usize::from(access == Access::NonOptimized);
+        }
+        cost
+    }
+}
+
+/// Whether the LUN cannot be used through the port that sent this response.
+pub fn is_blocked(response: &Response) -> bool {
+    const CODES: [SenseCode; 4] =
+        [SenseCode::OFFLINE, SenseCode::PORT_IN_TRANSITION, SenseCode::PORT_ON_STANDBY, SenseCode::PORT_UNAVAILABLE];
+    response.sense_code().is_some_and(|code| CODES.contains(&code))
+}
+
+/// Whether the access states should be read again after this response.
+pub fn suggests_change(response: &Response) -> bool {
+    is_blocked(response) || response.sense_code() == Some(SenseCode::ACCESS_STATE_CHANGED)
 }
 
 /// The group of the port that answered with this page. None: the unit has no ALUA.
@@ -56,15 +81,10 @@ pub fn parse_states(data: &[u8]) -> BTreeMap<u16, Access> {
 
 /// The cost of a portal. Where its group is not known, it is hoped to be the best one that is not in `own`.
 pub fn cost(states: &States, portal: &Membership, own: &Membership) -> Cost {
-    let mut cost = Cost::default();
-    for (lun, groups) in states {
+    let access = |(lun, groups): (&Lun, &BTreeMap<u16, Access>)| {
         let others = groups.iter().filter(|(group, _)| own.get(lun) != Some(group));
         let access = portal.get(lun).map_or_else(|| others.map(|it| it.1).min(), |group| groups.get(group));
-        match access {
-            Some(Access::Optimized) => {}
-            Some(Access::NonOptimized) => cost.non_optimized += 1,
-            Some(Access::Blocked) | None => cost.blocked += 1,
-        }
-    }
-    cost
+        access.copied().unwrap_or(Access::Blocked)
+    };
+    states.iter().map(access).collect()
 }
