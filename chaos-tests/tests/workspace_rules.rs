@@ -23,7 +23,7 @@ const OURS: [(&str, &[&str]); 15] = [
     ("twinrail-datapath-sys", &["ibverbs-sys"]),
     ("ibverbs-sys", &[]),
     ("twinrail-security", &["twinrail-proto"]),
-    ("twinrail-cli", &["twinrail-proto", "twinrail-security"]),
+    ("twinrail-cli", &["twinrail-proto", "twinrail-security", "twinrail-storage"]),
     ("twinrail-control", &["twinrail-proto", "twinrail-failover", "twinrail-raft-store"]),
     (
         "twinrail",

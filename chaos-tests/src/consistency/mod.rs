@@ -14,17 +14,17 @@
 //! [`model`] is pure and decides; [`load`] draws commands and keeps them in flight; [`disk`] receives them. The disk is
 //! a real export or, in tests, an in-memory disk with a fault that the model must find.
 
-pub mod block;
 pub mod check;
 pub mod disk;
 pub mod faults;
 pub mod gaps;
 pub mod load;
-pub mod model;
 pub mod nbd;
 pub mod running;
 pub mod verdict;
 pub mod without_quorum;
+
+pub use twinrail_storage::verify::{block, model};
 
 #[cfg(test)]
 mod mutations;

@@ -44,6 +44,7 @@ mod power_cuts;
 mod previews;
 mod problems;
 mod qos;
+mod qualify;
 mod quorum_grace;
 mod rail_cuts;
 mod rates;

@@ -7,6 +7,7 @@
 //!
 //! * [`scsi`] has the types of vHBAs and SANs. vHBAs log in through [`san`], and [`commands`] carries SCSI commands
 //!   there from servers. A server's programs attach disks through [`nbd`] or [`tcmu`]; [`disks`] joins these there.
+//! * [`verify`] checks a disk's contents through takeovers.
 //! * Nothing here touches frames. Time, priorities and rails over RDMA come from [`twinrail_datapath`].
 
 pub mod batching;
@@ -19,6 +20,7 @@ pub mod san;
 pub mod scsi;
 pub mod tcmu;
 pub mod translate;
+pub mod verify;
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 

@@ -23,12 +23,7 @@ impl Session {
             print_warnings(plan.warnings.iter());
             return Ok(());
         }
-        eprint!("{}\nContinue? [y/N] ", describe(plan, NAMED));
-        let mut answer = String::new();
-        match io::stderr().flush().and_then(|()| io::stdin().lock().read_line(&mut answer)) {
-            Ok(_) if ["y", "yes"].contains(&answer.trim().to_lowercase().as_str()) => Ok(()),
-            _ => Err(Failure::Declined),
-        }
+        ask_to_continue(&describe(plan, NAMED))
     }
 
     /// Reports what a change disrupts to a user who was not asked. Blockers are reported by the command that waits for
@@ -38,6 +33,15 @@ impl Session {
             print_warnings(outcome.disruptions.iter().filter(|it| !it.blocking));
             print_warnings(outcome.warnings.iter());
         }
+    }
+}
+
+pub fn ask_to_continue(consequence: &str) -> Result<(), Failure> {
+    eprint!("{consequence}\nContinue? [y/N] ");
+    let mut answer = String::new();
+    match io::stderr().flush().and_then(|()| io::stdin().lock().read_line(&mut answer)) {
+        Ok(_) if ["y", "yes"].contains(&answer.trim().to_lowercase().as_str()) => Ok(()),
+        _ => Err(Failure::Declined),
     }
 }
 

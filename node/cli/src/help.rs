@@ -50,6 +50,7 @@ const EXAMPLES: &[(&str, &str)] = &[
     ("san update", "array --chap-user twinrail --chap-secret-file array.secret"),
     ("san update", "files --mask 50:01:43:80:00:00:00:01,lun=0,disk=root"),
     ("san discover", "192.0.2.7 --initiator naa.5001438000000001"),
+    ("san qualify", "array --vhba scratch/hba0 --lun 1 > report.txt"),
     ("pool create", "macs --mac-range 02:54:57:00:00:00-02:54:57:00:ff:ff"),
     ("pool create", "wwns --wwn-range 50:01:43:80:00:00:00:00-50:01:43:80:00:00:ff:ff"),
     ("pool create", "web-ips --ip-range 10.0.0.100-10.0.0.199/24"),

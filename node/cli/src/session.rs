@@ -88,6 +88,15 @@ impl Session {
         }
     }
 
+    /// A session for a slow call that must not be repeated at another director. It uses the current endpoint alone.
+    pub fn for_slow_call(&self, timeout: Duration) -> Self {
+        Self::new(Options {
+            endpoint: vec![self.endpoint().to_owned()],
+            timeout: Some(timeout),
+            ..self.options.clone()
+        })
+    }
+
     pub fn given_endpoints(&self) -> Vec<String> {
         endpoints(&self.options.endpoint)
     }

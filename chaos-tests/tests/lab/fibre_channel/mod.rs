@@ -1,7 +1,9 @@
 //! vHBAs as NPIV ports, with the kernel's Fibre Channel stack and a software switch. These tests run in the guest.
 
+mod controllers;
 mod guard;
 mod masking;
+mod qualify;
 mod session;
 mod takeovers;
 

@@ -15,6 +15,7 @@
 //! * [`Engine`] is the protocol without I/O; [`Server`] is the socket and the threads; [`crate::translate`] turns requests into
 //!   commands for a LUN.
 
+mod client;
 mod device;
 mod engine;
 mod errno;
@@ -26,6 +27,7 @@ mod request;
 mod server;
 mod wire;
 
+pub(crate) use client::Client;
 pub use device::{BlockDevice, Replies, Ticket};
 pub use engine::{End, Engine, Output, Tag};
 pub use errno::Errno;

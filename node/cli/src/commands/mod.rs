@@ -24,6 +24,7 @@ mod profile_edit;
 mod profile_move;
 mod profile_service;
 mod qos;
+mod qualify;
 mod recovery;
 mod restrictions;
 mod rotate_ca;

@@ -10,6 +10,7 @@ use twinrail_proto::grpc::v1;
 use twinrail_proto::grpc::v1::list_targets_response::Target;
 
 use super::description::{DescriptionOption, description_fact};
+use super::qualify::Qualify;
 use super::restrictions::allowed_pools;
 use super::san_chap::{ChapSettings, read_chap};
 use super::stamp_facts;
@@ -45,12 +46,20 @@ pub enum SanCommand {
         #[arg(long, value_name = "FILE", requires = "chap_user")]
         chap_secret_file: Option<PathBuf>,
     },
+    /// Test logins and takeovers on an iSCSI or Fibre Channel SAN. Overwrites a scratch LUN.
+    ///
+    /// Deploy a profile whose vHBA has only the scratch LUN, and run this command on its server. It logs in from each
+    /// director, finds out how the SAN treats a duplicate login, and moves the vHBA between the directors while it
+    /// writes and verifies. Other vHBAs are not affected. The report contains no secrets. The exit status is 1 unless
+    /// all tests pass. Each login, read and write may take 60 s, unless --timeout is given.
+    Qualify(Qualify),
 }
 
 impl SanCommand {
     pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
         match self {
             Self::Standard(command) => command.run(session).await,
+            Self::Qualify(command) => command.run(session).await,
             Self::Discover { portal, initiator, chap_user, chap_secret_file } => {
                 let chap = chap_user.zip(chap_secret_file);
                 let chap = chap.map(|(user, file)| read_chap("--chap-secret-file", user, &file)).transpose()?;

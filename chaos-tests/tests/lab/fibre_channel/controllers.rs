@@ -1,0 +1,38 @@
+//! A session follows the active port of an array with two controllers.
+
+use anyhow::{Result, ensure};
+use twinrail_chaos_tests::lab::Lab;
+use twinrail_chaos_tests::lab::array::{Access, Disk, FcArray};
+use twinrail_chaos_tests::lab::fibre_channel::{ARRAY_LINKS, Fabric};
+use twinrail_storage::san::Report;
+use twinrail_storage::scsi::{Cdb, Command, Lun, SenseCode};
+
+use super::session::{Port, WWPNS};
+use super::{layout, wait_for_ports};
+
+#[test]
+#[ignore = "runs in the guest"]
+fn a_session_uses_the_active_port_and_follows_a_failover() -> Result<()> {
+    let mut array = FcArray::with_ports(2)?;
+    Lab::with(layout(1, "")?, |lab| {
+        array.add(lab, &Disk { target: "fc", lun: 1, bytes: 1 << 20, wwpns: vec![WWPNS[0].into()], slowness: None })?;
+        let lun = Lun::new(1)?;
+        let read = Command::reading(lun, Cdb::read_16(0, 1), 512);
+        let in_use = |index: usize| format!("{} (in use)", Fabric::wwpn(ARRAY_LINKS[index]));
+
+        array.set_access(1, [Access::Standby, Access::Optimized])?;
+        let mut port = Port::log_in(1, "", 0)?;
+        ensure!(port.next()? == Report::LoggedIn && port.description().contains(&in_use(1)), "{}", port.description());
+        ensure!(port.execute(&Command::sending(lun, Cdb::write_16(0, 1, false), vec![7; 512]))?.is_good());
+
+        array.set_access(1, [Access::Optimized, Access::Standby])?;
+        ensure!(port.execute(&read)?.sense_code() == Some(SenseCode::PORT_ON_STANDBY));
+        let end = port.next()?;
+        ensure!(matches!(&end, Report::Ended(end) if end.to_string().contains("is not active")), "{end:?}");
+        port.log_in_again()?;
+        ensure!(port.description().contains(&in_use(0)), "{}", port.description());
+        ensure!(port.execute(&read)?.data_in == vec![7; 512]);
+        drop(port);
+        wait_for_ports(0)
+    })
+}
