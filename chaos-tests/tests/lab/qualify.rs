@@ -38,7 +38,7 @@ fn a_working_san_passes_and_no_data_is_overwritten_unasked() -> Result<()> {
 }
 
 #[test]
-#[ignore = "takes a minute: `make test-long` runs it"]
+#[ignore = "takes half a minute: `make test-long` runs it"]
 fn without_a_fence_a_slow_array_does_not_pass() -> Result<()> {
     let mut layout = Layout { flight_recorder: false, ..Layout::with_servers(1).calm() };
     layout.director_extra.extend("trial.skip_fence = true".parse::<toml::Table>()?);
