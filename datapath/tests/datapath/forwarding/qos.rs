@@ -4,7 +4,7 @@ use super::lab::{eventually, text};
 use super::{MAC_1, PATIENT_KERNEL, PATIENT_USER, Site, number_after};
 
 /// The class of adapter 1.
-const CLASS: &str = "7405:9";
+const CLASS: &str = "7405:10";
 
 impl Site {
     /// Runs the test with each datapath, on links of 100 Mb/s, with this policy for adapter 1.
@@ -69,6 +69,16 @@ fn a_sender_obeys_the_grant_of_a_slower_receiver() {
 }
 
 #[test]
+fn a_lan_port_has_an_htb_only_while_a_vnic_on_it_has_rates() {
+    let mut site = Site::with_options(9216, [PATIENT_KERNEL; 2]);
+    for (policy, is_shaped) in [("0 0 5", false), ("0 50 5", true), ("0 0 5", false)] {
+        site.publish_both(&format!("qos 100\npolicy 1 {policy}"));
+        assert!(site.root_qdisc("d1", "raila").contains("htb"), "{policy}");
+        assert_eq!(site.root_qdisc("d1", "lan0").contains("htb"), is_shaped, "{policy}");
+    }
+}
+
+#[test]
 fn queued_frames_never_reach_the_lan_after_the_lease_or_the_binding() {
     Site::with_policy("10 0 0", |site| {
         let bind = |epoch, rest| format!("adapter 1 {epoch} {MAC_1} prod native {rest}\npublish");
@@ -80,7 +90,7 @@ fn queued_frames_never_reach_the_lan_after_the_lease_or_the_binding() {
             site.lab.run("d1", &format!("tc qdisc replace dev lan0 parent {CLASS} tbf rate 1kbit burst 2k limit 1m"));
             site.send_flows("s1", "10.9.0.1");
             let queued = |site: &Site| {
-                number_after(&site.lab.run("d1", "tc -s -j qdisc show dev lan0 root"), "htb", "\"backlog\":")
+                number_after(&site.lab.run("d1", "tc -s -j qdisc show dev lan0 root"), "kind", "\"backlog\":")
             };
             eventually("frames are queued", || queued(site) > 100_000.0);
             site.director.obey(&end);
