@@ -1,14 +1,15 @@
 //! A session follows the active port of an array with two controllers.
 
-use anyhow::{Result, ensure};
+use anyhow::{Result, bail, ensure};
 use twinrail_chaos_tests::lab::Lab;
 use twinrail_chaos_tests::lab::array::{Access, Disk, FcArray};
 use twinrail_chaos_tests::lab::fibre_channel::{ARRAY_LINKS, Fabric};
-use twinrail_storage::san::Report;
-use twinrail_storage::scsi::{Cdb, Command, Lun, SenseCode};
+use twinrail_chaos_tests::lab::scenario::eventually;
+use twinrail_storage::san::{Report, SessionEnd, Tag};
+use twinrail_storage::scsi::{Cdb, Command, Lun};
 
 use super::session::{Port, WWPNS};
-use super::{layout, wait_for_ports};
+use super::{WITHIN, layout, wait_for_ports};
 
 #[test]
 #[ignore = "runs in the guest"]
@@ -26,13 +27,24 @@ fn a_session_uses_the_active_port_and_follows_a_failover() -> Result<()> {
         ensure!(port.execute(&Command::sending(lun, Cdb::write_16(0, 1, false), vec![7; 512]))?.is_good());
 
         array.set_access(1, [Access::Optimized, Access::Standby])?;
-        ensure!(port.execute(&read)?.sense_code() == Some(SenseCode::PORT_ON_STANDBY));
-        let end = port.next()?;
-        ensure!(matches!(&end, Report::Ended(end) if end.to_string().contains("is not active")), "{end:?}");
+        let end = read_until_the_end(&mut port, &read)?;
+        ensure!(end.to_string().contains("is not active"), "{end}");
         port.log_in_again()?;
         ensure!(port.description().contains(&in_use(0)), "{}", port.description());
         ensure!(port.execute(&read)?.data_in == vec![7; 512]);
         drop(port);
         wait_for_ports(0)
+    })
+}
+
+/// The session may end after the unit attention that announces the change, or after any of the refusals that follow it.
+fn read_until_the_end(port: &mut Port, read: &Command) -> Result<SessionEnd> {
+    eventually(WITHIN, "the end of the session", || {
+        port.session.submit(Tag(0), read.clone(), 0).map_err(|refused| refused.why)?;
+        match port.next()? {
+            Report::Ended(end) => Ok(Some(end)),
+            Report::Completed { response, .. } if !response.is_good() => Ok(None),
+            other => bail!("a read at the standby port gave {other:?}"),
+        }
     })
 }

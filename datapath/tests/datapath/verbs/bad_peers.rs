@@ -1,6 +1,6 @@
 //! Peers that break the protocol. Their paths are closed and counted; a good peer's path is not affected.
 
-use twinrail_datapath::Cause;
+use twinrail_datapath::{Cause, monotonic_ns};
 use twinrail_proto::rail::{Connection, HEADER_LENGTH, Offer, QueuePairOffer};
 
 use super::machine::{Machine, address, connect, connected_pair, connection, devices, message, until};
@@ -90,6 +90,8 @@ fn many_peers_that_take_nothing_leave_buffers_for_the_others() {
     const SLOTS: u16 = 512;
     let [first, second] = devices();
     let mut machine = Machine::with_slots(1, &first, 128, SLOTS);
+    // A slow machine would give these paths up, and free their buffers, before the last message is sent.
+    machine.stopped_clock = Some(monotonic_ns());
     let numbers = 10..26;
     let connect = |number| {
         // For what is said until there is a path.

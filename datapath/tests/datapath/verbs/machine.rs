@@ -9,7 +9,7 @@ use twinrail_datapath::auth::{Demands, Keyring, Policy, RailKey};
 use twinrail_datapath::head::Head;
 use twinrail_datapath::rail::verbs::{self, VerbsConfig};
 use twinrail_datapath::rail::{Incoming, Outgoing, RailEnds, RailReceiver, RailSender, SendReport};
-use twinrail_datapath::{Cause, monotonic_ns};
+use twinrail_datapath::{Cause, Nanos, monotonic_ns};
 use twinrail_proto::domain::RailAddresses;
 use twinrail_proto::rail::{ClusterTag, Connection, HEADER_LENGTH, Header, Hello, Incarnation, Kind};
 
@@ -30,6 +30,8 @@ pub struct Machine {
     pub refused: Vec<IpAddr>,
     incoming: Vec<Incoming>,
     said: Instant,
+    /// If set, its senders always see this time, so they never find a path stalled.
+    pub stopped_clock: Option<Nanos>,
 }
 
 /// Both RDMA devices of the guest.
@@ -84,6 +86,7 @@ impl Machine {
             refused: Vec::new(),
             incoming: Vec::new(),
             said: Instant::now() - Duration::from_secs(1),
+            stopped_clock: None,
         }
     }
 
@@ -129,7 +132,7 @@ impl Machine {
     }
 
     pub fn flush(&mut self, lane: usize) -> SendReport {
-        self.senders[lane].flush(&mut self.arenas[lane], monotonic_ns())
+        self.senders[lane].flush(&mut self.arenas[lane], self.stopped_clock.unwrap_or_else(monotonic_ns))
     }
 
     /// Everything that came, hellos left out, with its sender.
