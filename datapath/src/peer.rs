@@ -89,6 +89,10 @@ pub(crate) struct PathCell {
     pub stands_by: AtomicBool,
     /// It also has a lease, and its next hello is not overdue.
     pub prompt: AtomicBool,
+    /// The beacon interval that follows from the peer's last hello; 0 if it is always the shortest.
+    pub beacon_interval: AtomicU64,
+    /// The peer's last hello came from a release whose beacons do not follow the timing.
+    pub has_fixed_beacons: AtomicBool,
     tunnel: AtomicU8,
 }
 

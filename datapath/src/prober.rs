@@ -13,7 +13,7 @@ use crate::auth::Keyring;
 use crate::config::Role;
 use crate::event::{Event, Events};
 use crate::head::Head;
-use crate::kernel::{Cell, KernelDatapath, LATELY};
+use crate::kernel::{Cell, KernelDatapath, LATELY, beacon_interval};
 use crate::liveness::{Change, Liveness};
 use crate::outbox::Outbox;
 use crate::parts::Shared;
@@ -189,6 +189,8 @@ impl Prober {
         let cell = &self.entries[peer as usize].paths[rail.index()];
         cell.accepts_udp_super_frames.store(hello.udp_super_frames, Relaxed);
         cell.stands_by.store(hello.forwards.is_some(), Relaxed);
+        cell.has_fixed_beacons.store(!hello.paced_beacons, Relaxed);
+        cell.beacon_interval.store(if hello.paced_beacons { beacon_interval(interval) } else { 0 }, Relaxed);
         self.peers[peer as usize].overdue_after[rail.index()] =
             (hello.forwards == Some(true)).then(|| self.tempo.overdue_after(interval));
         cell.grant_kbps.store(hello.grant_kbps.unwrap_or(0), Relaxed);
@@ -329,6 +331,7 @@ impl Prober {
                 .then(|| self.peers[peer as usize].mtus[rail.index()].report(now)),
             grant_kbps: self.grants.kbps(rail),
             udp_super_frames: self.accepts_udp_super_frames,
+            paced_beacons: true,
         };
         let head = Head::EMPTY.with(&self.header.encode()).with(&hello.encode());
         let to = self.entries[peer as usize].addresses.on(rail);

@@ -8,6 +8,9 @@ use crate::rail::Nanos;
 /// No machine says hello more rarely, whatever it claims.
 const RAREST_HELLO: Nanos = 1_000_000_000;
 
+pub(crate) const SHORTEST_POLL_INTERVAL: Nanos = 10_000_000;
+const LONGEST_POLL_INTERVAL: Nanos = 250_000_000;
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Tempo {
     pub hello_interval: Duration,
@@ -51,6 +54,12 @@ impl SharedTempo {
 
     pub fn hello_interval(&self) -> Nanos {
         self.hello_interval.load(Ordering::Relaxed)
+    }
+
+    /// The interval of a server's periodic work on its vNICs. Longer timeouts are chosen for large or busy clusters, where
+    /// that work must slow down too.
+    pub fn poll_interval(&self) -> Nanos {
+        self.hello_interval().clamp(SHORTEST_POLL_INTERVAL, LONGEST_POLL_INTERVAL)
     }
 
     pub fn longest_pause(&self) -> Nanos {

@@ -19,9 +19,16 @@ const MEASURED: Duration = Duration::from_secs(1);
 const ROUNDS: usize = 5;
 
 pub fn idle() -> Result<()> {
-    println!("An idle cluster with two servers of two vNICs each");
-    let (scenario, _) =
-        Scenario::deployed(Layout { flight_recorder: false, ..Layout::with_servers(2) }, &["s1", "s2"])?;
+    idle_with("the default timing", &toml::Table::new())?;
+    let slow = toml::toml! { timing = { hello_interval_ms = 40, director_lost_after_ms = 320, lease_ms = 6000 } };
+    idle_with("four times the default timing", &slow)
+}
+
+fn idle_with(name: &str, timing: &toml::Table) -> Result<()> {
+    println!("An idle cluster with two servers of two vNICs each, and {name}");
+    let (director_extra, server_extra) = (timing.clone(), timing.clone());
+    let layout = Layout { flight_recorder: false, director_extra, server_extra, ..Layout::with_servers(2) };
+    let (scenario, _) = Scenario::deployed(layout, &["s1", "s2"])?;
     std::thread::sleep(SETTLES_WITHIN);
     let mut out = table(&["", "% of a core", "resident MB", "busiest threads, %"]);
     for machine in scenario.lab.layout.directors_and_servers() {

@@ -1,5 +1,5 @@
 //! The thread that sends a director's beacons, while its lease lives and a server listens. Servers leave a director
-//! whose beacons are missing for 10 ms, so the thread runs before all ordinary ones.
+//! after three missing beacons, so the thread runs before all ordinary ones.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -12,16 +12,24 @@ use twinrail_datapath_sys::monotonic_ns;
 use twinrail_proto::domain::Rail;
 
 use crate::error::StartError;
-use crate::kernel::{BEACON_EVERY, Beacon, BeaconSockets, Cell, LATELY};
+use crate::kernel::{Beacon, BeaconSockets, Cell, LATELY, SHORTEST_BEACON_INTERVAL, beacon_interval};
 use crate::peer::{Machine, PeerEntry};
 use crate::priority::Priority;
 use crate::rail::Nanos;
+use crate::tempo::SharedTempo;
 
-/// How often the thread looks who listens. That costs something for each server, and a beacon does not.
-const LOOK_EVERY: Nanos = 20_000_000;
+/// How often the thread looks who listens, in beacon intervals. That costs something for each server, and a beacon does
+/// not.
+const LOOK_EVERY: Nanos = 6;
+
+/// The longest rest that slow sending can cause.
+const LONGEST_REST: Nanos = 20_000_000;
 
 /// A server that wants unicast says so several times within this.
 const ASKED_WITHIN: Nanos = 600_000_000;
+
+/// Servers learn of a longer interval from the hellos, of which several are sent within this time.
+const ANNOUNCED_WITHIN: Nanos = 3_000_000_000;
 
 /// Dropping it ends the thread.
 pub(super) struct Beacons {
@@ -32,57 +40,137 @@ pub(super) struct Beacons {
 /// The peers of the newest table.
 pub(super) type Peers = Arc<ArcSwap<Vec<Arc<PeerEntry>>>>;
 
+/// Who gets beacons.
+#[derive(Default)]
+struct Listeners {
+    /// The group of each rail on which a server was heard, and the servers that ask for unicast.
+    targets: Vec<(Rail, Option<IpAddr>, Beacon)>,
+    /// An agent expects the shortest interval with any timing. It counts while it is away, because it may return at once.
+    has_old_agent: bool,
+}
+
+/// The beacon interval that servers know of. It shrinks at once, and grows only after it has been announced.
+struct KnownInterval {
+    interval: Nanos,
+    /// When the timing last gave an interval that was no longer.
+    current_at: Nanos,
+}
+
 impl Beacons {
     /// `multicast`: a group may be used. ESP has keys only between two machines.
-    pub fn start(mut sockets: BeaconSockets, machine: Cell, peers: Peers, multicast: bool) -> Result<Self, StartError> {
+    pub fn start(
+        mut sockets: BeaconSockets,
+        machine: Cell,
+        peers: Peers,
+        tempo: Arc<SharedTempo>,
+        multicast: bool,
+    ) -> Result<Self, StartError> {
         let stop = Arc::new(AtomicBool::new(false));
         let stopped = Arc::clone(&stop);
         let run = move || {
             Priority::Beacons.take();
-            let (mut targets, mut next_look) = (Vec::new(), 0);
+            let (mut listeners, mut next_look) = (Listeners::default(), 0);
+            let mut known = KnownInterval { interval: Nanos::MAX, current_at: 0 };
             while !stopped.load(Ordering::Relaxed) {
                 let now = monotonic_ns();
+                let paced = known.update(beacon_interval(tempo.hello_interval()), now);
                 if now >= next_look {
                     sockets.open();
-                    (targets, next_look) = (listeners(&peers.load(), now), now + LOOK_EVERY);
-                    targets.retain(|(_, to, _)| multicast || to.is_some());
+                    (listeners, next_look) = (Listeners::among(&peers.load(), now), now + LOOK_EVERY * paced);
+                    listeners.targets.retain(|(_, to, _)| multicast || to.is_some());
                 }
                 if now < machine.lease_end() && !machine.is_bypassed() {
-                    targets.iter().for_each(|&(rail, to, kind)| sockets.send(rail, to, kind));
+                    listeners.targets.iter().for_each(|&(rail, to, kind)| sockets.send(rail, to, kind));
                 }
-                let next = if targets.is_empty() { next_look } else { now + BEACON_EVERY };
+                let interval = if listeners.has_old_agent { SHORTEST_BEACON_INTERVAL } else { paced };
+                let next = if listeners.targets.is_empty() { next_look } else { now + interval };
                 // Nothing else runs on its core while it sends, so it rests at least as long.
                 let sent = monotonic_ns();
-                std::thread::sleep(Duration::from_nanos(next.saturating_sub(sent).max((sent - now).min(LOOK_EVERY))));
+                let rest = next.saturating_sub(sent).max((sent - now).min(LONGEST_REST));
+                std::thread::park_timeout(Duration::from_nanos(rest));
             }
         };
         let thread = std::thread::Builder::new().name("beacons".into()).spawn(run);
         Ok(Self { stop, thread: Some(thread.map_err(|source| StartError::Thread { source })?) })
+    }
+
+    /// Call it after a change of the timing, so that beacons follow a shorter interval before the next hello states it.
+    pub fn wake(&self) {
+        self.thread.iter().for_each(|thread| thread.thread().unpark());
     }
 }
 
 impl Drop for Beacons {
     fn drop(&mut self) {
         self.stop.store(true, Ordering::Relaxed);
+        self.wake();
         if self.thread.take().is_some_and(|it| it.join().is_err()) {
             tracing::error!("the beacon thread panicked");
         }
     }
 }
 
-/// The group of each rail on which a server was heard, and the servers that ask for unicast.
-fn listeners(peers: &[Arc<PeerEntry>], now: Nanos) -> Vec<(Rail, Option<IpAddr>, Beacon)> {
-    let within = |heard: Nanos, time| heard != 0 && now < heard + time;
-    // Directors hear each other's beacons too.
-    let servers = || peers.iter().filter(|it| matches!(it.machine, Machine::Server(_)));
-    let cells = || servers().filter_map(|it| Some((it.addresses, it.cell.as_ref()?)));
-    let mut targets = Vec::new();
-    for rail in Rail::ALL {
-        if cells().any(|(_, cell)| within(cell.heard_any(rail), LATELY)) {
-            targets.push((rail, None, Beacon::Multicast));
+impl Listeners {
+    fn among(peers: &[Arc<PeerEntry>], now: Nanos) -> Self {
+        let within = |heard: Nanos, time| heard != 0 && now < heard + time;
+        let mut listeners = Self::default();
+        for rail in Rail::ALL {
+            let mut is_heard = false;
+            for server in peers.iter().filter(|peer| matches!(peer.machine, Machine::Server(_))) {
+                listeners.has_old_agent |= server.paths[rail.index()].has_fixed_beacons.load(Ordering::Relaxed);
+                let Some(cell) = server.cell.as_ref().filter(|cell| within(cell.heard_any(rail), LATELY)) else {
+                    continue;
+                };
+                is_heard = true;
+                if within(cell.heard(rail, Beacon::Unicast), ASKED_WITHIN) {
+                    listeners.targets.push((rail, Some(server.addresses.on(rail)), Beacon::Unicast));
+                }
+            }
+            if is_heard {
+                listeners.targets.insert(0, (rail, None, Beacon::Multicast));
+            }
         }
-        let asking = cells().filter(|(_, cell)| within(cell.heard(rail, Beacon::Unicast), ASKED_WITHIN));
-        targets.extend(asking.map(|(addresses, _)| (rail, Some(addresses.on(rail)), Beacon::Unicast)));
+        listeners
     }
-    targets
+}
+
+impl KnownInterval {
+    fn update(&mut self, of_timing: Nanos, now: Nanos) -> Nanos {
+        if of_timing <= self.interval || now >= self.current_at + ANNOUNCED_WITHIN {
+            *self = Self { interval: of_timing, current_at: now };
+        }
+        self.interval
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use twinrail_proto::domain::RailAddresses;
+
+    use super::*;
+
+    const MS: Nanos = 1_000_000;
+
+    #[test]
+    fn the_interval_shrinks_at_once_and_grows_when_servers_know_of_it() {
+        let mut known = KnownInterval { interval: Nanos::MAX, current_at: 0 };
+        let steps = [(100, 0, 30), (10, 1, 3), (10, 1_000, 3), (1_000, 3_999, 3), (1_000, 4_000, 75), (1, 4_001, 3)];
+        for (hello_ms, now_ms, expected_ms) in steps {
+            assert_eq!(known.update(beacon_interval(hello_ms * MS), now_ms * MS), expected_ms * MS, "at {now_ms} ms");
+        }
+    }
+
+    #[test]
+    fn beacons_stay_fast_for_an_old_agent_whose_paths_are_down() {
+        let server = Arc::new(PeerEntry {
+            machine: Machine::Server("s1".parse().unwrap()),
+            addresses: RailAddresses { a: [10, 0, 0, 1].into(), b: [10, 0, 1, 1].into() },
+            paths: Arc::default(),
+            cell: None,
+        });
+        let has_old_agent = || Listeners::among(std::slice::from_ref(&server), MS).has_old_agent;
+        assert!(!has_old_agent());
+        server.paths[0].has_fixed_beacons.store(true, Ordering::Relaxed);
+        assert!(has_old_agent());
+    }
 }

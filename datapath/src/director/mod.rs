@@ -65,7 +65,7 @@ use crate::error::{EdgeError, Problem, PublishReport, StartError};
 use crate::event::Events;
 use crate::exchange::{Adopted, Exchange};
 use crate::filter::{Filter, RuleMatches};
-use crate::kernel::{BeaconSockets, Cell, DatapathKind};
+use crate::kernel::{BeaconSockets, Cell, DatapathKind, beacon_interval};
 use crate::lease::{Grant, Lease};
 use crate::parts::Parts;
 use crate::peer::PathState;
@@ -81,8 +81,9 @@ use publisher::Publisher;
 use readers::lane_token;
 use workers::Workers;
 
-/// The kernel goes on carrying for so long after the beacons have ended: the servers have left by then.
-const LAST_FRAMES: Duration = Duration::from_millis(30);
+/// The kernel goes on carrying for so long after the beacons have ended, and for three more intervals of theirs: the
+/// servers have left by then.
+const LAST_FRAMES: Duration = Duration::from_millis(20);
 
 /// A running datapath. Dropping it says goodbye to the peers, stops and joins the threads, and removes the kernel's programs.
 pub struct DirectorDatapath {
@@ -113,11 +114,13 @@ impl DirectorDatapath {
         let tempo = Arc::clone(&parts.shared.tempo);
         let datapath = parts.shared.kernel.clone().ok();
         let kernel = datapath.clone().map(KernelTables::new).transpose()?;
-        let sockets = BeaconSockets::new(config.rails.addresses, parts.shared.header.cluster);
+        let sockets = BeaconSockets::new(Role::Director, config.rails.addresses, parts.shared.header.cluster);
         let multicast = config.rails.keyring.demands() != crate::auth::Demands::Frames;
         let beacons = kernel.as_ref().map(|it| {
             let machine = it.datapath.cells.machine();
-            Beacons::start(sockets, machine.clone(), Arc::clone(&it.peers), multicast).map(|beacons| (beacons, machine))
+            let beacons =
+                Beacons::start(sockets, machine.clone(), Arc::clone(&it.peers), Arc::clone(&tempo), multicast);
+            beacons.map(|beacons| (beacons, machine))
         });
         let beacons = beacons.transpose()?;
         // The kernel datapath runs on the CPUs that handle the NICs' queues.
@@ -188,6 +191,7 @@ impl DirectorDatapath {
     /// In force from the next turn of each thread.
     pub fn set_tempo(&self, tempo: Tempo) {
         self.threads.set_tempo(tempo);
+        self.beacons.iter().for_each(|(beacons, _)| beacons.wake());
     }
 
     pub fn paths(&self) -> Vec<PathState> {
@@ -237,7 +241,8 @@ impl Drop for DirectorDatapath {
     fn drop(&mut self) {
         let Ok(kernel) = &self.publisher.shared.kernel else { return };
         self.beacons = None;
-        std::thread::sleep(LAST_FRAMES);
+        let interval = beacon_interval(self.publisher.shared.tempo.hello_interval());
+        std::thread::sleep(LAST_FRAMES + Duration::from_nanos(3 * interval));
         if let Some(recorder) = &self.publisher.shared.recorder {
             recorder.keep_kernel_flights(None);
         }

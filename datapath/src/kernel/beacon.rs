@@ -1,6 +1,6 @@
 //! Beacons: the hellos of the tunnel. They go to its UDP port, and a program notes when each came.
 //!
-//! A director sends one every [`BEACON_EVERY`] to a multicast group of each rail, so many servers cost it what one does.
+//! A director sends one in each [`beacon_interval`] to a multicast group of each rail, so many servers cost it what one does.
 //! A server sends a few each second to every director. They show that the tunnel works in that direction too, and they
 //! ask for unicast where the group's beacons do not arrive.
 //!
@@ -14,10 +14,14 @@ use twinrail_proto::domain::{AdapterId, Epoch, Rail, RailAddresses};
 use twinrail_proto::rail::{ClusterTag, TUNNEL_PORT};
 
 use super::label;
+use crate::config::Role;
 use crate::rail::Nanos;
 
-/// Between two beacons of a director, whatever the cluster's timing is.
-pub(crate) const BEACON_EVERY: Nanos = 3_000_000;
+/// The interval of a director's beacons with the default timing, and with any timing up to release 0.3.
+pub(crate) const SHORTEST_BEACON_INTERVAL: Nanos = 3_000_000;
+
+/// Several beacons must fit into [`LATELY`].
+const LONGEST_BEACON_INTERVAL: Nanos = 75_000_000;
 
 /// A tunnel works in one direction if a beacon came through it within this time.
 pub(crate) const LATELY: Nanos = 1_000_000_000;
@@ -28,6 +32,11 @@ pub(crate) const FIRST_BEACON: u32 = 0xff_fff0;
 /// A director that knows no farewells takes one for a wish for unicast.
 const FAREWELL: u32 = FIRST_BEACON + 3;
 
+/// Three beacons are missing within one hello interval.
+pub(crate) fn beacon_interval(hello_interval: Nanos) -> Nanos {
+    (hello_interval * 3 / 10).clamp(SHORTEST_BEACON_INTERVAL, LONGEST_BEACON_INTERVAL)
+}
+
 /// How a director's beacon travels. In a server's beacon: how the server wants the director's.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Beacon {
@@ -35,8 +44,9 @@ pub(crate) enum Beacon {
     Unicast = 1,
 }
 
-/// A socket on each rail, opened when the rail has its address. It is a member of the rail's group.
+/// A socket on each rail, opened when the rail has its address. On a server, it is a member of the rail's group.
 pub(crate) struct BeaconSockets {
+    role: Role,
     own: RailAddresses,
     cluster: ClusterTag,
     /// With the address of the group.
@@ -44,15 +54,15 @@ pub(crate) struct BeaconSockets {
 }
 
 impl BeaconSockets {
-    pub fn new(own: RailAddresses, cluster: ClusterTag) -> Self {
-        Self { own, cluster, open: [None, None] }
+    pub fn new(role: Role, own: RailAddresses, cluster: ClusterTag) -> Self {
+        Self { role, own, cluster, open: [None, None] }
     }
 
     /// Opens those that are not open yet. A rail without its address is tried again at the next call.
     pub fn open(&mut self) {
         for rail in Rail::ALL {
             if self.open[rail.index()].is_none() {
-                self.open[rail.index()] = open(self.own.on(rail), self.cluster).ok();
+                self.open[rail.index()] = open(self.role, self.own.on(rail), self.cluster).ok();
             }
         }
     }
@@ -74,7 +84,7 @@ impl BeaconSockets {
 }
 
 /// Where the group cannot be joined, its beacons do not come, and the server asks for unicast.
-fn open(own: IpAddr, cluster: ClusterTag) -> std::io::Result<(UdpSocket, SocketAddr)> {
+fn open(role: Role, own: IpAddr, cluster: ClusterTag) -> std::io::Result<(UdpSocket, SocketAddr)> {
     let socket = UdpSocket::bind((own, 0))?;
     socket.set_nonblocking(true)?;
     mark_control(&socket)?;
@@ -82,14 +92,18 @@ fn open(own: IpAddr, cluster: ClusterTag) -> std::io::Result<(UdpSocket, SocketA
         IpAddr::V4(own) => {
             let group = Ipv4Addr::new(239, 255, 74, cluster.0 as u8);
             socket.set_multicast_loop_v4(false)?;
-            _ = socket.join_multicast_v4(&group, &own);
+            if role == Role::Server {
+                _ = socket.join_multicast_v4(&group, &own);
+            }
             SocketAddr::from((group, TUNNEL_PORT))
         }
         IpAddr::V6(_) => {
             let group = Ipv6Addr::new(0xff12, 0, 0, 0, 0, 0, 0x7405, u16::from(cluster.0 as u8));
             let device = interface_index(&device_of_address(own)?.unwrap_or_default())? as u32;
             socket.set_multicast_loop_v6(false)?;
-            _ = socket.join_multicast_v6(&group, device);
+            if role == Role::Server {
+                _ = socket.join_multicast_v6(&group, device);
+            }
             SocketAddrV6::new(group, TUNNEL_PORT, 0, device).into()
         }
     };

@@ -144,7 +144,8 @@ impl FromDevices {
         shared: &Shared,
     ) -> Self {
         let (tally, events) = (Arc::clone(&shared.tally), Arc::clone(&shared.events));
-        let (ready, announcer, learned) = (Ready::default(), Announcer::default(), Arc::clone(&shared.learned));
+        let (ready, announcer, learned) =
+            (Ready::new(Arc::clone(&shared.tempo)), Announcer::default(), Arc::clone(&shared.learned));
         Self {
             adopted,
             arena,
@@ -247,7 +248,7 @@ impl FromDevices {
         self.announce(&table, now);
     }
 
-    /// It runs every 10 ms for as long as announcements last, since the server insists then.
+    /// It runs with each report, and the server repeats those for as long as announcements last.
     fn announce(&mut self, table: &Forwarding, now: Nanos) {
         let director = |adapter: &Adapter| {
             self.steering.director(table, adapter).filter(|&it| table.peers.entry(it).is_reachable())

@@ -3,7 +3,7 @@
 //! | a path | is |
 //! |---|---|
 //! | up, beacons pass both ways | a rail of the tunnel |
-//! | up, beacons passed lately and are missing for 10 ms | silent |
+//! | up, beacons passed lately, but three in a row are missing | silent |
 //! | up, and there is no tunnel that works | a way through user space |
 //! | down, or avoided for its low MTU | silent |
 //!
@@ -16,11 +16,12 @@ use crate::kernel::LATELY;
 use crate::peer::TunnelState;
 use crate::rail::Nanos;
 
-/// Three beacons are missing.
-const SUSPECT_AFTER: Nanos = 9_000_000;
+/// A path is suspected when this number of beacons in a row is missing.
+pub(super) const MISSED_BEACONS: Nanos = 3;
 
-/// A director that hears a server sends beacons within this. If none comes, the tunnel is not trusted any longer.
-const FIRST_BEACON_WITHIN: Nanos = 60_000_000;
+/// A director that hears a server sends beacons within this number of intervals. If none comes, the tunnel is not trusted
+/// any longer.
+const FIRST_BEACON_WITHIN: Nanos = 20;
 
 /// A suspicion counts when a later look confirms it. After a pause of this machine the beacons that waited come first.
 const CONFIRM_AFTER: Nanos = 1_000_000;
@@ -40,6 +41,8 @@ pub(super) struct Signs {
     pub tunnel: TunnelState,
     /// When the last beacon came; 0: never.
     pub beacon: Nanos,
+    /// The longest time between two of the director's beacons.
+    pub interval: Nanos,
 }
 
 #[derive(Clone, Debug)]
@@ -66,10 +69,11 @@ impl Hearing {
         let (mut rails, mut user_space) = (0, false);
         self.next_look = None;
         if paths.iter().all(|it| it.beacon == 0) && paths.iter().any(|it| it.tunnel == TunnelState::Hears) {
-            self.trusted_until = self.trusted_until.min(now + FIRST_BEACON_WITHIN);
+            let interval = paths[0].interval.max(paths[1].interval);
+            self.trusted_until = self.trusted_until.min(now + FIRST_BEACON_WITHIN * interval);
         }
         for (rail, path) in paths.into_iter().enumerate() {
-            let beats = self.beats(rail, path.beacon, now);
+            let beats = self.beats(rail, path, now);
             let proven = path.tunnel == TunnelState::Hears && path.beacon != 0 && now < path.beacon + LATELY;
             let trusted = now < self.trusted_until && matches!(path.tunnel, TunnelState::Deaf | TunnelState::Hears);
             if path.up && if proven { beats } else { trusted } {
@@ -108,10 +112,11 @@ impl Hearing {
         self.next_look
     }
 
-    fn beats(&mut self, rail: usize, beacon: Nanos, now: Nanos) -> bool {
+    fn beats(&mut self, rail: usize, Signs { beacon, interval, .. }: Signs, now: Nanos) -> bool {
+        let overdue_at = beacon + MISSED_BEACONS * interval;
         let suspected = &mut self.suspected[rail];
-        *suspected = (beacon == 0 || now >= beacon + SUSPECT_AFTER).then(|| suspected.unwrap_or(now));
-        let until = suspected.map_or(beacon + SUSPECT_AFTER, |since| since + CONFIRM_AFTER);
+        *suspected = (beacon == 0 || now >= overdue_at).then(|| suspected.unwrap_or(now));
+        let until = suspected.map_or(overdue_at, |since| since + CONFIRM_AFTER);
         if now < until {
             self.next_look = Some(self.next_look.map_or(until, |it| it.min(until)));
         }
@@ -127,7 +132,7 @@ mod tests {
     const START: Nanos = 5_000 * MS;
 
     fn path(beacon_ms: u64) -> Signs {
-        Signs { up: true, tunnel: TunnelState::Hears, beacon: START + beacon_ms * MS }
+        Signs { up: true, tunnel: TunnelState::Hears, beacon: START + beacon_ms * MS, interval: 3 * MS }
     }
 
     /// The way after a look, if the director is heard.
@@ -146,6 +151,16 @@ mod tests {
         assert_eq!(look(hearing, [path(0), path(9)], 18), Some(Way::Steered(2)));
         assert_eq!(look(hearing, [path(0), path(9)], 19), None);
         assert_eq!((hearing.way, hearing.next_look()), (Way::Steered(2), None));
+    }
+
+    #[test]
+    fn a_director_with_slower_beacons_gets_more_time() {
+        let paths = [Signs { interval: 30 * MS, ..path(0) }; 2];
+        let hearing = &mut Hearing::new(0, START);
+        look(hearing, paths, 1);
+        assert_eq!(hearing.next_look(), Some(START + 90 * MS));
+        assert_eq!(look(hearing, paths, 90), Some(Way::Steered(3)));
+        assert_eq!(look(hearing, paths, 91), None);
     }
 
     #[test]
@@ -172,7 +187,7 @@ mod tests {
     /// Otherwise a restart would move vNICs to whichever director says hello first.
     #[test]
     fn an_agent_that_inherits_devices_waits_for_the_first_hello_of_a_director() {
-        let unmet = [Signs { tunnel: TunnelState::Absent, beacon: 0, up: false }; 2];
+        let unmet = [Signs { tunnel: TunnelState::Absent, beacon: 0, up: false, ..path(0) }; 2];
         let hearing = &mut Hearing::new(START + 100 * MS, START);
         assert_eq!(look(hearing, unmet, 99), Some(Way::Steered(3)));
         assert_eq!(look(hearing, unmet, 100), None);
@@ -191,7 +206,7 @@ mod tests {
 
     #[test]
     fn an_agent_that_inherits_devices_trusts_the_tunnel_for_a_while() {
-        let deaf = Signs { tunnel: TunnelState::Deaf, beacon: 0, up: true };
+        let deaf = Signs { tunnel: TunnelState::Deaf, beacon: 0, ..path(0) };
         let hearing = &mut Hearing::new(START + 100 * MS, START);
         assert_eq!(hearing.way, Way::Steered(3));
         assert_eq!(look(hearing, [deaf, Signs { up: false, ..deaf }], 1), Some(Way::Steered(1)));

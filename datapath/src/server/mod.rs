@@ -36,7 +36,7 @@ mod way;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use twinrail_datapath_sys::{Epoll, monotonic_ns};
+use twinrail_datapath_sys::Epoll;
 use twinrail_proto::domain::AdapterId;
 
 pub use carried::Carried;
@@ -89,9 +89,9 @@ impl ServerDatapath {
         let tempo = Arc::clone(&parts.shared.tempo);
         let edges = Arc::new(Epoll::new().map_err(StartError::wait)?);
         let kernel = parts.shared.kernel.clone().ok().map(KernelTables::new).transpose()?;
-        let sockets = BeaconSockets::new(config.rails.addresses, parts.shared.header.cluster);
+        let sockets = BeaconSockets::new(Role::Server, config.rails.addresses, parts.shared.header.cluster);
         let tunnel = kernel.as_ref().map(|it| Tunnel { sockets, pairs: Arc::clone(&it.pairs) });
-        let steering = Steering::new(&config.rails, config.choose, tunnel, monotonic_ns());
+        let steering = Steering::new(&config.rails, config.choose, tunnel, &parts.shared);
         if kernel.is_some() {
             devices.keep_only(&[]);
         }

@@ -4,7 +4,12 @@
 //! After the epoch or the chosen director changes, or that director is reachable again, the server reports to it every
 //! 10 ms for a while: it may learn the epoch later than the server. Any other change is said a few times, so that a busy
 //! machine, whose rails seem to come and go, does not get busier. Otherwise the server reports now and then, because a
-//! director may have restarted. The hello interval has no effect on this.
+//! director may have restarted.
+//!
+//! With a longer hello interval, the first reports are as fast, and the later ones slow down to that interval. Otherwise
+//! the reports of many servers would delay the hellos, which would move more vNICs and cause more reports.
+
+use std::sync::Arc;
 
 use twinrail_proto::domain::{AdapterId, MAX_DIRECTORS};
 use twinrail_proto::rail::Choice;
@@ -12,13 +17,14 @@ use twinrail_proto::rail::Choice;
 use super::forwarding::{Adapter, Forwarding};
 use crate::fast_map::FastMap;
 use crate::rail::Nanos;
+use crate::tempo::{SHORTEST_POLL_INTERVAL, SharedTempo};
 
 /// For so long the server insists: longer than a home announces the adapter, which it does only while it hears this.
 const INSISTENCE: Nanos = 3_000_000_000;
 /// For so long it repeats another change, to all directors.
 const REPETITION: Nanos = 50_000_000;
-/// Between two words while it insists.
-const SOON: Nanos = 10_000_000;
+/// While it insists, the pause between two words is this part of the time since the change.
+const BACKOFF_SHARE: Nanos = 8;
 /// Between two words at other times.
 const SELDOM: Nanos = 1_000_000_000;
 
@@ -34,8 +40,8 @@ pub(super) struct Word {
 pub(super) struct Words([Option<Word>; MAX_DIRECTORS]);
 
 /// What was known of the adapters, and when to say it.
-#[derive(Default)]
 pub(super) struct Ready {
+    tempo: Arc<SharedTempo>,
     adapters: FastMap<u32, Known>,
     /// When to speak next. None: there is nobody to insist on.
     next: Option<Nanos>,
@@ -48,7 +54,7 @@ struct Known {
     epoch: u64,
     words: Words,
     insist_until: Nanos,
-    repeat_until: Nanos,
+    changed_at: Nanos,
     /// When all were told last.
     said: Nanos,
 }
@@ -77,6 +83,10 @@ impl Words {
 }
 
 impl Ready {
+    pub fn new(tempo: Arc<SharedTempo>) -> Self {
+        Self { tempo, adapters: FastMap::default(), next: None, rest: (0, 0) }
+    }
+
     /// Whether `tick` may have something to say, if neither the table nor a way has changed.
     pub fn is_due(&self, table: &Forwarding, now: Nanos) -> bool {
         now >= self.rest.0 || reachable(table) != self.rest.1
@@ -93,7 +103,7 @@ impl Ready {
         (self.next, self.rest) = (None, (now + SELDOM, reachable(table)));
         for adapter in table.adapters() {
             let (epoch, words) = (adapter.epoch.0, words(adapter));
-            let anew = Known { epoch, words, insist_until: now + INSISTENCE, repeat_until: now + REPETITION, said: 0 };
+            let anew = Known { epoch, words, insist_until: now + INSISTENCE, changed_at: now, said: 0 };
             let known = self.adapters.entry(adapter.id.0).or_insert(anew);
             if (known.epoch, known.words.chosen()) != (epoch, words.chosen()) {
                 *known = anew;
@@ -104,14 +114,16 @@ impl Ready {
                 continue;
             }
             let is_ahead = words.chosen().is_some_and(|(director, _)| Some(director) != adapter.home);
-            let (insists, repeats) = (now < known.insist_until || is_ahead, now < known.repeat_until);
+            let (insists, repeats) = (now < known.insist_until || is_ahead, now < known.changed_at + REPETITION);
             let to_all = repeats || now >= known.said + SELDOM;
             if to_all {
                 known.said = now;
             }
             words.iter().filter(|it| to_all || insists && it.is_chosen()).for_each(|word| say(adapter, word));
             if insists || repeats {
-                self.next = Some(now + SOON);
+                let pause = (now - known.changed_at) / BACKOFF_SHARE;
+                let next = now + pause.clamp(SHORTEST_POLL_INTERVAL, self.tempo.poll_interval());
+                self.next = Some(self.next.map_or(next, |earlier| earlier.min(next)));
             }
             self.rest.0 = self.rest.0.min(self.next.unwrap_or(known.said + SELDOM));
         }

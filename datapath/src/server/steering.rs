@@ -9,26 +9,24 @@ use twinrail_proto::domain::{AdapterId, Epoch, MAX_DIRECTORS, Rail};
 use twinrail_proto::rail::Choice;
 
 use super::forwarding::{Adapter, Forwarding};
-use super::hearing::{Hearing, Signs, Way};
+use super::hearing::{Hearing, MISSED_BEACONS, Signs, Way};
 use super::ready::{Word, Words};
 use super::way::{ANY_DIRECTOR, WayWord, begin_handover, end_handover};
 use crate::config::{Choose, RailsConfig};
 use crate::edge::pair::Pairs;
 use crate::fast_map::FastMap;
-use crate::kernel::{Beacon, BeaconSockets, Cell, LATELY};
+use crate::kernel::{Beacon, BeaconSockets, Cell, LATELY, SHORTEST_BEACON_INTERVAL};
+use crate::parts::Shared;
+use crate::peer::PathCell;
 use crate::rail::Nanos;
-
-/// The longest time between two looks, while there are vNICs: a director that speaks again is noticed within it.
-const LOOK_EVERY: Nanos = 10_000_000;
+use crate::tempo::SharedTempo;
 
 /// Between two beacons to each director.
 const BEACON_EVERY: Nanos = LATELY / 4;
 
-/// A group whose beacons are missing for so long does not reach this server.
-const NO_MULTICAST: Nanos = 9_000_000;
-
 pub(super) struct Steering {
     choose: Choose,
+    tempo: Arc<SharedTempo>,
     overlap: Nanos,
     /// None without the kernel datapath.
     tunnel: Option<Tunnel>,
@@ -71,11 +69,13 @@ pub(super) struct Changes {
 }
 
 impl Steering {
-    pub fn new(config: &RailsConfig, choose: Choose, tunnel: Option<Tunnel>, now: Nanos) -> Self {
+    pub fn new(config: &RailsConfig, choose: Choose, tunnel: Option<Tunnel>, shared: &Shared) -> Self {
+        let now = shared.clock.now();
         let (hearings, courses) = Default::default();
         let trusted_until = if tunnel.as_ref().is_none_or(|it| it.pairs.have_taken_over()) { 0 } else { now + LATELY };
         Self {
             choose,
+            tempo: Arc::clone(&shared.tempo),
             overlap: config.overlap.as_nanos() as Nanos,
             tunnel,
             hellos: 0,
@@ -125,9 +125,16 @@ impl Steering {
             self.at_rest =
                 self.courses.values().all(|it| it.chosen == it.home && it.before.is_none() && is_heard(it.home));
         }
-        let periodic = (self.tunnel.is_some() || !self.at_rest).then_some(now + LOOK_EVERY);
-        self.next_look = self.hearings.values().filter_map(Hearing::next_look).chain(periodic).min();
+        self.next_look = self.plan_look(now);
         Changes { ways: ways || courses, courses }
+    }
+
+    fn plan_look(&self, now: Nanos) -> Option<Nanos> {
+        // Only a look notices that a director's beacons have returned.
+        let poll = (self.tunnel.is_some() || !self.at_rest).then(|| now + self.tempo.poll_interval());
+        let beacon = self.tunnel.is_some().then_some(self.next_beacon);
+        let overlaps = self.courses.values().filter_map(|course| Some(course.before?.1)).filter(|end| now < *end);
+        self.hearings.values().filter_map(Hearing::next_look).chain(overlaps).chain(poll).chain(beacon).min()
     }
 
     /// The place in the table of the director that the vNIC sends by.
@@ -166,6 +173,7 @@ impl Steering {
                     up: peer.usable_rails() & 1 << rail.index() != 0,
                     tunnel: path.tunnel(),
                     beacon: cell.heard_any(rail),
+                    interval: beacon_interval_of(path),
                 }
             };
             match self.tunnel {
@@ -185,7 +193,8 @@ impl Steering {
         sockets.open();
         for (peer, cell) in table.peers.entries().iter().filter_map(|it| Some((it, it.cell.as_ref()?))) {
             for rail in Rail::ALL.into_iter().filter(|it| !peer.paths[it.index()].dormant.load(Relaxed)) {
-                let by_group = now < cell.heard(rail, Beacon::Multicast) + NO_MULTICAST;
+                let patience = MISSED_BEACONS * beacon_interval_of(&peer.paths[rail.index()]);
+                let by_group = now < cell.heard(rail, Beacon::Multicast) + patience;
                 sockets.send(
                     rail,
                     Some(peer.addresses.on(rail)),
@@ -268,6 +277,10 @@ impl Steering {
 fn digest_of_hellos(table: &Forwarding) -> u64 {
     let states = table.peers.entries().iter().map(|it| it.prompt_rails().unwrap_or(4 + u8::from(it.is_reachable())));
     states.fold(0, |digest, it| digest << 3 | u64::from(it))
+}
+
+fn beacon_interval_of(path: &PathCell) -> Nanos {
+    path.beacon_interval.load(Relaxed).max(SHORTEST_BEACON_INTERVAL)
 }
 
 fn slot(table: &Forwarding, director: u32) -> u32 {

@@ -29,8 +29,8 @@ impl SteppedServer {
         choose: Choose,
     ) -> Result<Self, StartError> {
         let parts = Parts::simulated(Role::Server, config, rails, clock.clone(), events);
-        let assembly =
-            assemble(parts, Box::new(devices), None, Steering::new(config, choose, None, clock.now()), None)?;
+        let steering = Steering::new(config, choose, None, &parts.shared);
+        let assembly = assemble(parts, Box::new(devices), None, steering, None)?;
         Ok(Self { assembly, stepper: Stepper::new(clock, config.tempo) })
     }
 

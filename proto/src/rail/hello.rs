@@ -12,6 +12,7 @@ const UDP_SUPER_FRAMES: u16 = 32;
 const GRANTS: u16 = 64;
 const STANDS_BY: u16 = 128;
 const FORWARDS: u16 = 256;
+const PACED_BEACONS: u16 = 512;
 
 /// What the sender of a hello says of the tunnel in which kernels carry frames, on this path.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -54,6 +55,8 @@ pub struct Hello {
     pub grant_kbps: Option<u32>,
     /// Set by a director whose user-space datapath follows a server's choices: whether its lease lets it forward now.
     pub forwards: Option<bool>,
+    /// A director's beacons follow its hello interval, or a server allows for that. Up to 0.3, they came every 3 ms.
+    pub paced_beacons: bool,
 }
 
 impl Hello {
@@ -74,6 +77,7 @@ impl Hello {
             (GRANTS, self.grant_kbps.is_some()),
             (STANDS_BY, self.forwards.is_some()),
             (FORWARDS, self.forwards == Some(true)),
+            (PACED_BEACONS, self.paced_beacons),
         ];
         let flags = flags.into_iter().filter(|it| it.1).fold(tunnel, |all, it| all | it.0);
         bytes[8..10].copy_from_slice(&flags.to_be_bytes());
@@ -109,6 +113,7 @@ impl Hello {
             receives: be32(body, 44),
             probed: (be16(body, 8) & PROBES != 0).then(|| be16(body, 10)),
             udp_super_frames: be16(body, 8) & UDP_SUPER_FRAMES != 0,
+            paced_beacons: be16(body, 8) & PACED_BEACONS != 0,
         })
     }
 }

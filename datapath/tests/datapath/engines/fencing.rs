@@ -221,12 +221,19 @@ fn announcements_repeat_on_schedule_with_every_epoch() {
 }
 
 #[test]
-fn announcements_repeat_on_schedule_where_hellos_are_rare() {
+fn announcements_are_at_most_a_quarter_late_where_hellos_are_rare() {
     let rare = Tempo { hello_interval: Duration::from_millis(500), ..Tempo::default() };
     let mut world = World::with_tempo(9, rare);
     world.publish_server(0, vec![used(1, 2, Some(0))]);
     world.publish_director(0, vec![carried(1, 2, VlanMode::Access(super::world::vlan(10)), 0)]);
-    assert_announced(&announced(&mut world), &[0, 5, 20, 50, 100, 250, 500, 1000, 2000], 13);
+    let seen = announced(&mut world);
+    assert_announced(&seen[..4], &[0, 5, 20, 50], 13);
+    // The later ones wait for the server's reports, which slow down.
+    let later = [100, 250, 500, 1000, 2000];
+    assert!(
+        seen.len() == 9 && seen[4..].iter().zip(later).all(|(at, due)| (due..=due * 5 / 4).contains(at)),
+        "{seen:?}"
+    );
 }
 
 /// The server is not ready for the epoch: whoever is on the LAN must find the adapter all the same, a little later; and again
