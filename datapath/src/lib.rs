@@ -29,6 +29,7 @@ mod checksum;
 mod clock;
 mod config;
 mod counters;
+mod deadlines;
 mod director;
 mod driver;
 pub mod edge;
@@ -68,6 +69,7 @@ pub use cause::Cause;
 pub use clock::Clock;
 pub use config::{Choose, DatapathChoice, DirectorConfig, RailsConfig, Role, ServerConfig};
 pub use counters::{AdapterCounters, Counters, Traffic};
+pub use deadlines::Deadlines;
 #[cfg(feature = "testing")]
 pub use director::SteppedDirector;
 pub use director::{
@@ -95,8 +97,8 @@ pub use server::SteppedServer;
 pub use server::{Carried, ServerAdapter, ServerDatapath, ServerTable};
 pub use tempo::Tempo;
 pub use twinrail_datapath_sys::{
-    InterfaceAddress, LinkTraffic, WatchdogDevice, device_of_address, interface_addresses, interface_index, link_speed,
-    link_traffic, mark_control_stream, monotonic_ns, mtu_of_address, remove_moved_links,
+    InterfaceAddress, LinkTraffic, WatchdogDevice, begin_connection, device_of_address, interface_addresses,
+    interface_index, link_speed, link_traffic, mark_control_stream, monotonic_ns, mtu_of_address, remove_moved_links,
 };
 pub use waiter::{Bell, Waiter};
 pub use way::{Detour, detour};

@@ -7,7 +7,7 @@ use twinrail_datapath_sys::Readiness;
 use twinrail_proto::domain::{Direction, Epoch};
 use twinrail_proto::rail::RecordHeader;
 
-use super::announce::{Arrivals, announcements};
+use super::announce::{Arrival, Arrivals, announcements};
 use super::delivery::{Delivery, Switched};
 use super::following::Following;
 use super::forwarding::{Adapter, Forwarding};
@@ -137,13 +137,22 @@ impl FromRails {
         }
         if header.ready {
             self.follow(table, (peer, adapter), header, now);
+            self.tell_announcer(adapter);
             return self.announce_again(table, index, now);
         }
         if adapter.following().is_none() && !adapter.hold.is_open(adapter.epoch) {
             self.open(table, adapter, adapter.epoch, now);
+            self.tell_announcer(adapter);
         }
         if let Err(cause) = self.switch(table, (index, adapter, header.epoch), body, now) {
             self.tally.dropped(Some(&adapter.tally), cause);
+        }
+    }
+
+    fn tell_announcer(&mut self, adapter: &Adapter) {
+        if adapter.hold.set_awaited(false) {
+            self.arrivals.add(adapter.id, Arrival::Heard);
+            self.arrived = true;
         }
     }
 
@@ -168,7 +177,7 @@ impl FromRails {
             was_here &= !word.is_some_and(|(agent, choice)| Following::is_another_choice(cell, agent, choice));
         }
         if !was_here && adapter.is_here() {
-            self.arrivals.add(adapter.id);
+            self.arrivals.add(adapter.id, Arrival::Chosen);
             self.arrived = true;
         }
     }

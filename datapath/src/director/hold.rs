@@ -11,7 +11,7 @@
 //! An open buffer needs no lock: the threads read one number.
 
 use std::collections::VecDeque;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use twinrail_proto::domain::Epoch;
@@ -39,6 +39,8 @@ pub(crate) struct Hold {
     open_for: AtomicU64,
     /// When the server said last that it is ready.
     heard: AtomicU64,
+    /// An announcement waits until it says so again.
+    is_awaited: AtomicBool,
     waiting: Mutex<Waiting>,
     budget: Arc<HoldBudget>,
 }
@@ -65,7 +67,13 @@ const CLOSED: u64 = u64::MAX;
 
 impl Hold {
     pub fn new(budget: Arc<HoldBudget>) -> Self {
-        Self { open_for: AtomicU64::new(CLOSED), heard: AtomicU64::new(0), waiting: Mutex::default(), budget }
+        Self {
+            open_for: AtomicU64::new(CLOSED),
+            heard: AtomicU64::new(0),
+            is_awaited: AtomicBool::new(false),
+            waiting: Mutex::default(),
+            budget,
+        }
     }
 
     pub fn is_open(&self, epoch: Epoch) -> bool {
@@ -75,6 +83,11 @@ impl Hold {
     /// The server said that it is ready.
     pub fn hear(&self, now: Nanos) {
         self.heard.store(now, Ordering::Relaxed);
+    }
+
+    /// Sets whether an announcement waits for the server, and returns whether one did.
+    pub fn set_awaited(&self, is_awaited: bool) -> bool {
+        self.is_awaited.swap(is_awaited, Ordering::SeqCst)
     }
 
     /// When the server said last that it is ready, if it is for this epoch.

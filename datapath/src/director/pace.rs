@@ -29,18 +29,12 @@ const FRESH: Nanos = 30 * MS;
 /// A server may follow another home so long after it was heard, before an announcement is repeated that nothing depends on yet.
 const JUST_HEARD: Nanos = 2 * MS;
 
-/// How often it is looked whether the server follows; and when it has not been heard for long.
-const LOOK_AGAIN: Nanos = MS;
-const LOOK_AGAIN_LATER: Nanos = 10 * MS;
-
 /// Of one adapter and one epoch.
 #[derive(Debug, Default)]
 pub struct Pace {
     /// When it was first looked at, and last.
     since: Option<Nanos>,
     looked: Nanos,
-    /// The server was heard lately then.
-    follows: bool,
     last: Option<Nanos>,
     sent: usize,
 }
@@ -51,9 +45,8 @@ impl Pace {
         self.looked = now;
         let since = *self.since.get_or_insert(now);
         let within = |time| heard.is_some_and(|it| now < it + time);
-        self.follows = within(FRESH);
         let due = match self.last {
-            None => self.follows || now >= since + PATIENCE,
+            None => within(FRESH) || now >= since + PATIENCE,
             Some(last) => within(JUST_HEARD) && !self.is_over() && now >= last + GAPS[self.sent - 1],
         };
         if due {
@@ -72,14 +65,17 @@ impl Pace {
         self.sent > GAPS.len()
     }
 
-    /// When to look at it next.
-    pub(super) fn deadline(&self) -> Nanos {
-        match (self.last, self.since) {
-            (Some(last), _) if self.looked < last + GAPS[self.sent - 1] => last + GAPS[self.sent - 1],
-            (Some(_), _) if !self.follows => self.looked + LOOK_AGAIN_LATER,
-            (_, Some(_)) => self.looked + LOOK_AGAIN,
-            (_, None) => 0,
+    /// When to look at it next, unless the server is heard first. `None`: only that can make an announcement due.
+    pub(super) fn deadline(&self) -> Option<Nanos> {
+        match self.last {
+            None => Some(self.since.map_or(0, |since| since + PATIENCE)),
+            Some(last) => Some(last + GAPS.get(self.sent - 1)?).filter(|due| self.looked < *due),
         }
+    }
+
+    /// Whether the server's next report can make an announcement due.
+    pub(super) fn awaits_server(&self) -> bool {
+        !self.is_over() && (self.last.is_none() || self.deadline().is_none())
     }
 }
 
@@ -131,14 +127,13 @@ mod tests {
     #[test]
     fn it_is_looked_at_in_time() {
         let mut pace = Pace::default();
-        assert_eq!(pace.deadline(), 0);
+        let plan = |pace: &Pace| (pace.deadline(), pace.awaits_server());
+        assert_eq!(pace.deadline(), Some(0));
         assert!(!pace.is_due(None, 3 * MS));
-        assert_eq!(pace.deadline(), 4 * MS);
+        assert_eq!(plan(&pace), (Some(53 * MS), true));
         assert!(pace.is_due(Some(4 * MS), 4 * MS));
-        assert_eq!(pace.deadline(), 9 * MS);
+        assert_eq!(plan(&pace), (Some(9 * MS), false));
         assert!(!pace.is_due(Some(4 * MS), 9 * MS));
-        assert_eq!(pace.deadline(), 10 * MS, "the server's next word is near");
-        assert!(!pace.is_due(None, 10 * MS));
-        assert_eq!(pace.deadline(), 20 * MS, "it waits for the server");
+        assert_eq!(plan(&pace), (None, true), "a silent server must cost no time");
     }
 }

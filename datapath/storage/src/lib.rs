@@ -12,7 +12,6 @@
 
 pub mod batching;
 pub mod commands;
-mod deadlines;
 pub mod disks;
 pub mod nbd;
 pub mod polling;
@@ -23,8 +22,6 @@ pub mod translate;
 pub mod verify;
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
-
-pub use deadlines::Deadlines;
 
 /// Whether this build has the feature `testing`. Packages are built without it.
 pub const IS_TEST_BUILD: bool = cfg!(feature = "testing");

@@ -2,9 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use twinrail_datapath::Nanos;
+use twinrail_datapath::{Deadlines, Nanos};
 use twinrail_proto::domain::AdapterId;
-use twinrail_storage::Deadlines;
 
 use super::home::Home;
 

@@ -2,9 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use twinrail_datapath::{Grant, Lease, Nanos};
+use twinrail_datapath::{Deadlines, Grant, Lease, Nanos};
 use twinrail_proto::domain::{AdapterId, Epoch};
-use twinrail_storage::Deadlines;
 
 use super::table::HomedVhba;
 

@@ -8,8 +8,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use bytes::Bytes;
-use twinrail_datapath::Nanos;
 use twinrail_datapath::auth::Keyring;
+use twinrail_datapath::{Deadlines, Nanos};
 use twinrail_datapath_sys::{Epoll, Events, set_backlog};
 use twinrail_proto::domain::{AdapterId, Epoch, Name, Rail, RailAddresses};
 use twinrail_proto::rail::Incarnation;
@@ -21,7 +21,6 @@ use super::{NO_TIME, READY_AT_ONCE};
 use crate::commands::rdma::DataPorts;
 use crate::commands::target::{Effect, News};
 use crate::commands::{LinkId, Parcel, Target};
-use crate::deadlines::Deadlines;
 use threads::Threads;
 
 /// Connections that a thread has at most: two for each of 4,096 vHBAs, since one that is given up may still be there when its

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use twinrail_datapath::Nanos;
+use crate::rail::Nanos;
 
 /// At most one time for each key.
 #[derive(Debug)]
