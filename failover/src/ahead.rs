@@ -14,7 +14,7 @@
 //! so its choice needs no agreement and changes no epoch. A commit confirms the choice or overrules it. If no commit
 //! follows, the home was not lost, and the server returns to it.
 //!
-//! vHBAs never switch ahead: they need a commit and a fence (safety rule "Storage fence").
+//! vHBAs need a fence (safety rule "Storage fence"), so they switch by the stricter rules of [`crate::grace::Consents`].
 
 use std::time::Duration;
 

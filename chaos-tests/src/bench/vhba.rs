@@ -147,18 +147,28 @@ fn gaps(storage: &mut Storage) -> Result<()> {
     )?;
     let load = RunningLoad::start(&socket, 1)?;
     let plan = Plan { rest: Duration::from_millis(200), fault: Fault::PowerCut };
-    let cuts = (0..POWER_CUTS).map(|_| take_over(&mut storage.lab, plan, || load.progress()));
-    let takeovers = cuts.collect::<Result<Vec<_>>>();
+    let mut cut = |has_grace| {
+        if has_grace {
+            storage.cli()?.run("cluster update --quorum-grace 1h")?;
+            storage.lab.wait_for_grace(1)?;
+        }
+        take_over(&mut storage.lab, plan, || load.progress())
+    };
+    let takeovers = [false, true].map(|has_grace| (0..POWER_CUTS).map(|_| cut(has_grace)).collect::<Result<Vec<_>>>());
     let tally = load.finish()?;
-    let gap = |from, to| milliseconds(tally.gaps.longest(from, to));
-    let gaps: Vec<f64> = takeovers?.iter().flatten().map(|it| gap(it.from, it.to)).collect();
-    let longest = gaps.iter().copied().fold(0.0, f64::max);
     println!(
-        "Power cuts of the disk's home, 48 commands in flight: gap of {:.0} ms (median of {POWER_CUTS}), {longest:.0} ms \
-              (longest); {} errors, {} wrong reads",
-        median(gaps),
+        "Power cuts of the disk's home, 48 commands in flight: {} errors, {} wrong reads",
         tally.errors,
         tally.violations.len()
     );
+    for (name, takeovers) in ["without", "with"].into_iter().zip(takeovers) {
+        let gaps: Vec<f64> =
+            takeovers?.iter().flatten().map(|it| milliseconds(tally.gaps.longest(it.from, it.to))).collect();
+        let longest = gaps.iter().copied().fold(0.0, f64::max);
+        println!(
+            "  {name} a quorum grace: gap of {:.0} ms (median of {POWER_CUTS}), {longest:.0} ms (longest)",
+            median(gaps)
+        );
+    }
     print_steps(&storage.cli()?)
 }

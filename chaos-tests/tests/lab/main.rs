@@ -75,6 +75,7 @@ mod telemetry;
 mod traffic;
 mod upgrade;
 mod uplink_cuts;
+mod vhba_ahead;
 mod vhba_bad_input;
 mod vhba_check;
 mod vhba_device_daemon;

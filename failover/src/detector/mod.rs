@@ -9,6 +9,7 @@
 //! | conclusion | condition | default |
 //! |---|---|---|
 //! | a director has failed | both its paths have been down for `lost_after` | 80 ms |
+//! | a director is silent, but has not failed yet | both its paths have been down for a quarter of that | 20 ms |
 //! | a failed director has returned | a path has been up for `hold_down` | 300 ms |
 //! | a director never appeared | no path has come up for `never_heard` | 3 s |
 //! | no adapter may fail over | less than a majority is reachable | at once |
@@ -214,6 +215,15 @@ impl Detector {
     pub fn next_deadline(&self) -> Option<Moment> {
         let directors = self.directors.values().filter_map(|it| it.deadline(&self.timing)).min();
         directors.into_iter().chain(self.pairs.next_deadline()).min()
+    }
+
+    /// The suspect directors, each with the time from which it counts as *silent*. Its successors then offer to stand in
+    /// for its vHBAs.
+    pub fn silent(&self) -> impl Iterator<Item = (&Name, Moment)> {
+        self.directors.iter().filter_map(|(name, watched)| match watched.state() {
+            PeerState::Suspect { since } => Some((name, since + self.timing.lost_after / 4)),
+            _ => None,
+        })
     }
 
     /// A director's health. An unknown director counts as lost.

@@ -13,6 +13,9 @@ pub const LEAVE_AFTER: Duration = Duration::from_millis(300);
 /// How long the home must have been able to serve before a vHBA returns to it from a stand-in.
 pub const RETURN_AFTER: Duration = Duration::from_millis(500);
 
+/// How long a server waits for the kernel of an unreachable director to answer, before it accepts an offer to stand in.
+const PROBE_WITHIN: Duration = Duration::from_millis(5);
+
 /// A server's side of the grace: it answers requests for server leases, and chooses the director of each vHBA.
 ///
 /// ```text
@@ -24,6 +27,10 @@ pub const RETURN_AFTER: Duration = Duration::from_millis(500);
 ///
 /// A director *can serve* while it is reachable, and either has a quorum lease or requests server leases. A director
 /// that was restarted without a quorum does neither.
+///
+/// A server leaves a director without waiting for [`LEAVE_AFTER`] if that director's machine is *off* by three signs: the
+/// server has no path to it, its kernel accepts no connection, and a successor has not heard it either and
+/// [offers](Request::offers) to stand in. A stalled process or one broken path therefore resets no LUN.
 #[derive(Clone, Debug, Default, Hash)]
 pub struct Consents {
     /// The active profiles of the last accepted assignment.
@@ -43,6 +50,8 @@ struct Vhba {
 #[derive(Clone, Debug, Default, Hash)]
 struct Director {
     is_unreachable: bool,
+    /// Since it became unreachable.
+    probe: Probe,
     /// Its last report.
     has_quorum_lease: Option<bool>,
     /// The profiles of the last consent that it got.
@@ -53,6 +62,15 @@ struct Director {
     serves_since: Moment,
     /// When it last lost its quorum lease or its paths.
     failed_at: Moment,
+}
+
+/// A TCP connection that tests whether a director's machine is on.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+enum Probe {
+    #[default]
+    Unsent,
+    SentAt(Moment),
+    Answered,
 }
 
 impl Director {
@@ -66,6 +84,10 @@ impl Director {
 
     fn has_failed_for(&self, time: Duration, now: Moment) -> bool {
         !self.can_serve(now) && now >= self.failed_at.max(self.asks_until) + time
+    }
+
+    fn seems_off(&self, now: Moment) -> bool {
+        self.is_unreachable && matches!(self.probe, Probe::SentAt(sent_at) if now >= sent_at + PROBE_WITHIN)
     }
 
     /// Call this before a change that lets it serve.
@@ -110,8 +132,23 @@ impl Consents {
         let director = self.directors.entry(director.clone()).or_default();
         director.resume(now);
         if !std::mem::replace(&mut director.is_unreachable, !is_reachable) && !is_reachable {
-            (director.failed_at, director.asks_until) = (now, now);
+            (director.failed_at, director.asks_until, director.probe) = (now, now, Probe::Unsent);
         }
+    }
+
+    /// Whether vHBAs use this director, which is unreachable and has not been probed yet.
+    pub fn needs_probe(&self, name: &Name) -> bool {
+        self.directors.get(name).is_some_and(|director| director.is_unreachable && director.probe == Probe::Unsent)
+            && self.vhbas.values().any(|vhba| vhba.director() == Some(name))
+    }
+
+    pub fn on_probe_sent(&mut self, director: &Name, now: Moment) {
+        self.directors.entry(director.clone()).or_default().probe = Probe::SentAt(now);
+    }
+
+    /// The director's kernel has accepted the connection, so its process may only be stalled.
+    pub fn on_probe_answered(&mut self, director: &Name) {
+        self.directors.entry(director.clone()).or_default().probe = Probe::Answered;
     }
 
     /// Whether the director has reported the loss of its quorum lease, and has no server lease for the profile either.
@@ -133,8 +170,13 @@ impl Consents {
         self.tick(now);
         let mut consent = Consent { asked_at: request.asked_at, profiles, vhbas: Default::default() };
         for (adapter, vhba) in self.vhbas.iter_mut().filter(|(_, vhba)| consent.profiles.contains_key(&vhba.profile)) {
-            let has_failed =
-                |name: &Name| self.directors.get(name).is_none_or(|it| it.has_failed_for(LEAVE_AFTER, now));
+            // An offer is evidence only about the home. With long timeouts, it comes later than LEAVE_AFTER.
+            let is_offered = request.offers.contains(adapter) && vhba.stand_in.is_none();
+            let has_failed = |name: &Name| {
+                let director = self.directors.get(name);
+                director
+                    .is_none_or(|it| if is_offered { it.seems_off(now) } else { it.has_failed_for(LEAVE_AFTER, now) })
+            };
             let is_home = vhba.route.home.as_ref() == Some(from);
             if vhba.director().is_some_and(has_failed) && (is_home || vhba.successors.contains(from)) {
                 vhba.stand_in = (!is_home).then(|| from.clone());

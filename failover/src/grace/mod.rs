@@ -48,6 +48,9 @@ pub struct Request {
     pub asked_at: Moment,
     /// The revision of each profile, by the name that the server knows.
     pub profiles: BTreeMap<Name, Revision>,
+    /// The vHBAs whose home the director finds [silent](crate::detector::Detector::silent). It offers to stand in
+    /// without waiting for the commit.
+    pub offers: BTreeSet<AdapterId>,
 }
 
 /// A server's answer.

@@ -73,7 +73,7 @@ fn consents() -> Consents {
 
 /// Whether the director gets the profile and the vHBA.
 fn ask(consents: &mut Consents, director: &str, revision: u64, now: u64) -> (bool, bool) {
-    let request = Request { asked_at: at(7), profiles: [(name("db"), Revision(revision))].into() };
+    let request = Request { asked_at: at(7), profiles: [(name("db"), Revision(revision))].into(), offers: [].into() };
     let consent = consents.on_request(&name(director), &request, LEASE, at(now));
     assert_eq!(consent.asked_at, at(7));
     (!consent.profiles.is_empty(), consent.vhbas.contains(&VHBA))
@@ -119,6 +119,33 @@ fn a_vhba_stays_at_a_home_that_asks_and_leaves_one_that_stops_asking() {
     assert_eq!(ask(&mut consents, "d1", 5, 2_900), (true, false));
     consents.set_reachable(&name("d2"), false, at(3_000));
     assert_eq!(ask(&mut consents, "d1", 5, 3_300), (true, true));
+}
+
+/// Whether the vHBA goes to d2 when that offers to stand in.
+fn offer(consents: &mut Consents, now: u64) -> bool {
+    let request = Request { asked_at: at(7), profiles: [(name("db"), Revision(5))].into(), offers: [VHBA].into() };
+    consents.on_request(&name("d2"), &request, LEASE, at(now)).vhbas.contains(&VHBA)
+}
+
+#[test]
+fn an_offer_is_accepted_only_if_the_home_seems_to_be_off() {
+    let (mut consents, home) = (consents(), name("d1"));
+    assert!(!offer(&mut consents, 900), "only the successor has lost the home");
+
+    consents.set_reachable(&home, false, at(1_000));
+    assert!(consents.needs_probe(&home) && !offer(&mut consents, 1_010), "nothing is known of the home's kernel");
+    consents.on_probe_sent(&home, at(1_010));
+    assert!(!offer(&mut consents, 1_011), "the probe may still be answered");
+    consents.on_probe_answered(&home);
+    assert!(!consents.needs_probe(&home) && !offer(&mut consents, 1_020), "the home's process is stalled");
+    assert!(!offer(&mut consents, 1_900), "a late offer");
+    consents.set_reachable(&home, true, at(1_950));
+
+    consents.set_reachable(&home, false, at(2_000));
+    assert!(consents.needs_probe(&home));
+    consents.on_probe_sent(&home, at(2_000));
+    assert_eq!(ask(&mut consents, "d2", 5, 2_020), (true, false), "only the server has lost the home");
+    assert!(offer(&mut consents, 2_020));
 }
 
 #[test]

@@ -62,6 +62,7 @@
 //! | after follow server: a login is due, and the server has not asked | | | AwaitingServer |
 //! | AwaitingServer | attaching | LogIn | LoggingIn |
 //! | after follow server: LoggingIn, Open | attaching, in a new stay | Stop, LogIn | LoggingIn |
+//! | after follow server: Open, no LUN admitted | assigned, newer | Stop | AwaitingServer |
 //!
 //! AwaitingServer handles all other events as Away does.
 //!
@@ -286,6 +287,11 @@ impl Takeover {
         match self.state {
             State::Idle | State::Lapsed | State::Away { .. } | State::AwaitingServer => self.begin(now, effects),
             State::LoggingIn => {
+                effects.push(Effect::Stop);
+                self.begin(now, effects);
+            }
+            // The commit has overtaken a stand-in's fence. A logout would wait for resets that are repeated anyway.
+            State::Open(ref fence) if self.server.is_followed && !fence.carries() => {
                 effects.push(Effect::Stop);
                 self.begin(now, effects);
             }

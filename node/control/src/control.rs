@@ -111,6 +111,7 @@ impl Control {
         self.judge(now, &mut effects);
         self.enforce(state, now.moment, &mut effects);
         self.watch_servers(state, now.moment, &mut effects);
+        self.watch_homes(state, now.moment);
         self.renew(state, now.moment, &mut effects);
         self.spares.on_failed_directors(self.failed_directors(), state, now.moment);
         effects.extend(self.reconcile(state, now.moment).map(|it| Effect::Job(Box::new(it))));
@@ -125,6 +126,7 @@ impl Control {
             turn,
             self.liveness.next_deadline(),
             self.enforcement.next_deadline(),
+            self.grace.next_deadline(),
             self.spares.next_deadline(),
             self.moves.next_deadline(),
         ];

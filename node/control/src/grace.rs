@@ -1,12 +1,13 @@
 //! The [server leases](twinrail_failover::grace) under which this director serves without a quorum.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use twinrail_failover::Moment;
+use twinrail_failover::detector::Detector;
 use twinrail_failover::grace::{self, Boot, Consent, GraceHolder, Request};
 use twinrail_failover::lease::renew_every;
-use twinrail_proto::domain::{AdapterId, Epoch, Name, Profile, Revision, TrafficState};
+use twinrail_failover::{Health, Moment};
+use twinrail_proto::domain::{AdapterId, Epoch, Name, Profile, Revision, SanKind, TrafficState, Vhba};
 use twinrail_raft_store::state::{State, Versioned};
 
 use crate::Lease;
@@ -28,6 +29,7 @@ pub struct Context<'a> {
     /// A lease covers what the tables say, so it needs tables that show the same revision of its profile.
     pub enforced: Revision,
     pub lease: Duration,
+    pub detector: &'a Detector,
     pub now: Moment,
 }
 
@@ -40,6 +42,9 @@ pub struct Grace {
     profiles: BTreeMap<Name, Moment>,
     adapters: BTreeMap<AdapterId, Moment>,
     stand_ins: StandIns,
+    /// The directors that were silent at the last look, and when the next one will be.
+    silent: BTreeSet<Name>,
+    next_silent_at: Option<Moment>,
 }
 
 impl Grace {
@@ -51,6 +56,8 @@ impl Grace {
             profiles: BTreeMap::new(),
             adapters: BTreeMap::new(),
             stand_ins: StandIns::new(),
+            silent: BTreeSet::new(),
+            next_silent_at: None,
         }
     }
 
@@ -72,26 +79,64 @@ impl Grace {
         self.stand_ins.len() < before
     }
 
-    /// The request for each server. While the quorum lease lasts, only a stand-in needs server leases.
-    pub fn ask(&mut self, quorum_lease_left: Option<Duration>, context: &Context<'_>) -> BTreeMap<Name, Request> {
+    /// Returns whether a director has just become silent, and this one can offer to stand in for it.
+    pub fn watch_homes(&mut self, context: &Context<'_>) -> bool {
+        let silent = context.detector.silent().filter(|(_, from)| *from <= context.now);
+        let before = std::mem::replace(&mut self.silent, silent.map(|(director, _)| director.clone()).collect());
+        self.next_silent_at = context.detector.silent().map(|(_, from)| from).filter(|from| context.now < *from).min();
+        let has_offers = |found: &Versioned<Profile>| {
+            !self.offers(&found.value, context).is_empty() && self.grace_for(found, context).is_some()
+        };
+        !self.silent.is_subset(&before) && context.state.profiles().values().any(has_offers)
+    }
+
+    pub fn next_deadline(&self) -> Option<Moment> {
+        self.next_silent_at
+    }
+
+    /// The request for each server. While the quorum lease lasts, only a stand-in needs server leases. `Err`: the last
+    /// requests were sent too recently, and these must wait until that time.
+    pub fn ask(
+        &mut self,
+        quorum_lease_left: Option<Duration>,
+        context: &Context<'_>,
+    ) -> Result<BTreeMap<Name, Request>, Moment> {
         let &Context { state, lease, now, .. } = context;
         let is_needed = grace::is_needed(quorum_lease_left, lease);
-        // Each step of a fence asks for a lease at once, and each request goes to all servers.
-        let is_too_soon = self.asked_at.is_some_and(|asked_at| now < asked_at + renew_every(lease) / 10);
         let mut requests = BTreeMap::new();
-        if is_too_soon || !is_needed && self.stand_ins.is_empty() {
-            return requests;
+        if !is_needed && self.stand_ins.is_empty() && self.silent.is_empty() {
+            return Ok(requests);
         }
-        self.asked_at = Some(now);
+        // Each step of a fence asks for a lease at once, and each request goes to all servers.
+        let allowed_at = self.asked_at.map(|asked_at| asked_at + renew_every(lease) / 10);
+        if let Some(allowed_at) = allowed_at.filter(|allowed_at| now < *allowed_at) {
+            return Err(allowed_at);
+        }
         for found in state.profiles().values() {
-            let profile = &found.value;
-            let is_wanted = is_needed || profile.vhbas.values().any(|vhba| self.stand_ins.contains_key(&vhba.id));
+            let (profile, offers) = (&found.value, self.offers(&found.value, context));
+            let stands_in = profile.vhbas.values().any(|vhba| self.stand_ins.contains_key(&vhba.id));
+            let is_wanted = is_needed || stands_in || !offers.is_empty();
             if let Some((server, _)) = self.grace_for(found, context).filter(|_| is_wanted) {
-                let request = requests.entry(server.clone()).or_insert(Request { asked_at: now, profiles: [].into() });
+                let empty = Request { asked_at: now, profiles: [].into(), offers: [].into() };
+                let request = requests.entry(server.clone()).or_insert(empty);
                 request.profiles.insert(profile.name_there().clone(), found.modified);
+                request.offers.extend(offers);
+                self.asked_at = Some(now);
             }
         }
-        requests
+        Ok(requests)
+    }
+
+    /// The vHBAs with a silent home, of which this director is the first alive successor. On Fibre Channel, a stand-in
+    /// waits for longer than the commit takes.
+    fn offers(&self, profile: &Profile, context: &Context<'_>) -> Vec<AdapterId> {
+        let is_alive = |director: &&Name| context.detector.health(director) == Health::Alive;
+        let is_offered = |vhba: &&Vhba| {
+            vhba.home.director.as_ref().is_some_and(|home| self.silent.contains(home))
+                && vhba.home.successors.iter().find(is_alive) == Some(&self.own)
+                && context.state.sans().get(&vhba.san).is_some_and(|san| !matches!(san.value.kind, SanKind::Fc { .. }))
+        };
+        profile.vhbas.values().filter(is_offered).map(|vhba| vhba.id).collect()
     }
 
     /// Turns a server's consent into a lease for each profile.

@@ -76,7 +76,12 @@ impl Renewals {
     }
 
     pub fn soon(&mut self, now: Moment) {
-        self.news_at.get_or_insert(now + PAUSE);
+        self.by(now + PAUSE);
+    }
+
+    /// Makes a request due at this time, unless an earlier one is.
+    pub fn by(&mut self, time: Moment) {
+        self.news_at = Some(self.news_at.map_or(time, |earlier| earlier.min(time)));
     }
 
     pub fn next_deadline(&self) -> Moment {

@@ -11,7 +11,7 @@ use twinrail_raft_store::state::State;
 
 use super::Control;
 use crate::former_graces::{Evidence, settle};
-use crate::grace::Context;
+use crate::grace::{Context, Grace};
 use crate::{Effect, Job, StandIns};
 
 impl Control {
@@ -37,7 +37,8 @@ impl Control {
             vhbas.map(|vhba| control.grace.stand_ins().get(&vhba.id).copied()).collect::<Vec<_>>()
         };
         let before = stand_ins(self);
-        let leases = self.grace.on_consent(server, consent, &self.grace_context(state, now));
+        let (grace, context) = self.grace_with_context(state, now);
+        let leases = grace.on_consent(server, consent, &context);
         if stand_ins(self) != before {
             self.enforcement.republish();
         }
@@ -53,12 +54,24 @@ impl Control {
         if std::mem::replace(&mut self.had_lease, left.is_some()) != left.is_some() {
             effects.push(Effect::NotifyAgents(None));
         }
-        let requests = self.grace.ask(left, &self.grace_context(state, now));
-        effects.extend((!requests.is_empty()).then_some(Effect::AskServers(requests)));
+        let (grace, context) = self.grace_with_context(state, now);
+        match grace.ask(left, &context) {
+            Ok(requests) => effects.extend((!requests.is_empty()).then_some(Effect::AskServers(requests))),
+            Err(allowed_at) => self.renewals.by(allowed_at),
+        }
     }
 
-    fn grace_context<'s>(&self, state: &'s State, now: Moment) -> Context<'s> {
-        Context { state, enforced: self.enforcement.enforced(), lease: self.timing.own(now).lease(), now }
+    /// Offers to stand in go out with the next requests for server leases.
+    pub(super) fn watch_homes(&mut self, state: &State, now: Moment) {
+        let (grace, context) = self.grace_with_context(state, now);
+        if grace.watch_homes(&context) {
+            self.renewals.at_once(now);
+        }
+    }
+
+    fn grace_with_context<'a>(&'a mut self, state: &'a State, now: Moment) -> (&'a mut Grace, Context<'a>) {
+        let (enforced, lease) = (self.enforcement.enforced(), self.timing.own(now).lease());
+        (&mut self.grace, Context { state, enforced, lease, detector: &self.liveness.detector, now })
     }
 
     pub(super) fn settle_graces(&mut self, state: &State, now: Moment) -> Option<Job> {

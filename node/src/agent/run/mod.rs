@@ -61,6 +61,8 @@ const MAX_RELEASED: usize = 256;
 struct Runner {
     agent: Agent,
     consents: Consents,
+    /// The connections that test whether an unreachable director's machine is on.
+    probes: BTreeMap<Name, Vec<std::net::TcpStream>>,
     keeper: Keeper,
     keys: Keys,
     datapath: ServerDatapath,
@@ -277,6 +279,7 @@ impl Runner {
         Ok(Self {
             agent,
             consents: Consents::default(),
+            probes: BTreeMap::new(),
             keeper,
             keys,
             datapath,

@@ -25,10 +25,18 @@ impl Runner {
         let changes: Vec<(Name, Rail)> = self.up.symmetric_difference(&up).cloned().collect();
         self.met.extend(up.iter().cloned());
         self.up = up;
-        for (director, session) in self.attacher.sessions.lock().iter() {
+        let sessions = self.attacher.sessions.lock().clone();
+        for (director, session) in &sessions {
             let has_path = self.path_table.borrow().alive(&Machine::Director(director.clone()));
-            self.consents.set_reachable(director, has_path && session.is_ok(), clock::now());
+            let is_reachable = has_path && session.is_ok();
+            self.consents.set_reachable(director, is_reachable, clock::now());
+            if is_reachable {
+                self.probes.remove(director);
+            } else if self.consents.needs_probe(director) {
+                self.probe(director);
+            }
         }
+        self.look_at_probes();
         for (director, rail) in changes {
             let now_up = self.up.contains(&(director.clone(), rail));
             let effects = self.agent.on_path(&director, rail, now_up, clock::now());

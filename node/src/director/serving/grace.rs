@@ -17,9 +17,10 @@ use crate::director::core::Core;
 
 impl Core {
     pub fn ask_servers(&self, requests: BTreeMap<Name, Request>) {
-        for (server, Request { asked_at, profiles }) in requests {
+        for (server, Request { asked_at, profiles, offers }) in requests {
             let profiles = profiles.into_iter().map(|(profile, revision)| (profile.into(), revision.0)).collect();
-            let server_lease = Some(ServerLeaseRequest { asked_at: asked_at.as_nanos(), profiles });
+            let offers = offers.into_iter().map(|adapter| adapter.0).collect();
+            let server_lease = Some(ServerLeaseRequest { asked_at: asked_at.as_nanos(), profiles, offers });
             self.agents.try_send(&server, DirectorMessage { server_lease, ..DirectorMessage::default() });
         }
     }

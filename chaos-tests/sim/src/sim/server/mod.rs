@@ -168,6 +168,10 @@ impl Server {
             for (director, name) in (0..).zip(&ctx.names.directors) {
                 let is_attached = self.attached[usize::from(director)].is_some();
                 self.consents.set_reachable(name, is_attached && self.reaches(director), now);
+                // No probe is ever answered, so stalled directors also lose their vHBAs ahead of the commit.
+                if self.consents.needs_probe(name) {
+                    self.consents.on_probe_sent(name, now);
+                }
             }
             self.consents.tick(now);
             self.follow_disks(ctx);
