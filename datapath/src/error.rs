@@ -32,7 +32,7 @@ pub enum KernelError {
     Configured,
     #[error("`protect` is \"frames\", but the kernel rejected ESP with AES-GCM: {0}")]
     Protected(io::Error),
-    #[error("a rail uses RDMA")]
+    #[error("a rail sends frames by RDMA; `rail = \"rdma-disks\"` allows the kernel datapath")]
     Verbs,
     #[error("a rail is on the loopback device")]
     Loopback,

@@ -46,7 +46,7 @@ pub(crate) struct Shared {
     pub tempo: Arc<SharedTempo>,
     pub keyring: Keyring,
     pub accepts_udp_super_frames: bool,
-    /// Which rails use RDMA.
+    /// Which rails send frames by RDMA.
     pub rdma: [bool; 2],
     pub grants: Arc<OwnGrants>,
 }
@@ -131,7 +131,7 @@ impl Shared {
             tempo: Arc::new(SharedTempo::new(config.tempo)),
             keyring: config.keyring.clone(),
             accepts_udp_super_frames: config.accepts_udp_super_frames,
-            rdma: config.kinds.each_ref().map(|it| *it != RailKind::Udp),
+            rdma: config.kinds.each_ref().map(RailKind::sends_frames_by_rdma),
             grants: Arc::default(),
         }
     }

@@ -8,7 +8,7 @@ use crate::reason::problem;
 
 pub fn write_problem(it: &QosProblem) -> Problem {
     let reason = match it.cause {
-        NotEnforced::Rdma => Reason::QosRdmaRail,
+        NotEnforced::Rdma | NotEnforced::RdmaDisks => Reason::QosRdmaRail,
         NotEnforced::UnknownSpeed => Reason::QosSpeedUnknown,
         NotEnforced::ForeignQdisc(_) => Reason::QosForeignQdisc,
         NotEnforced::Failed(_) => Reason::QosSetupFailed,
@@ -16,7 +16,7 @@ pub fn write_problem(it: &QosProblem) -> Problem {
     problem(reason, it.to_string())
 }
 
-/// Whether it counts among the machine's problems. A verbs rail is a choice, not a fault.
+/// Whether it counts among the machine's problems. An RDMA rail is a choice, not a fault.
 pub fn is_fault(problem: &Problem) -> bool {
     problem.reason() != Reason::QosRdmaRail
 }

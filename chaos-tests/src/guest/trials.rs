@@ -33,7 +33,7 @@ const fn trial(program: &'static str, tests: &'static str, verbs: &'static str, 
 
 /// The kernel datapath on Debian's own kernel, also in ESP. The RDMA rail itself between two devices; a whole cluster
 /// on such rails, and on one of them beside one of UDP; a disk under load through takeovers; vHBAs at LIO.
-const TRIALS: [Trial; 18] = [
+const TRIALS: [Trial; 19] = [
     trial("datapath", "forwarding::both_datapaths::", "", 600),
     trial("datapath", "forwarding::kernel::", "", 1500),
     trial("datapath", "forwarding::mtu::", "", 900),
@@ -44,6 +44,7 @@ const TRIALS: [Trial; 18] = [
     trial("storage", "rdma::", "", 300),
     trial("lab", "rdma_cluster::", "AB", 900),
     trial("lab", "rdma_cluster::", "A", 900),
+    trial("lab", "rdma_disks::", "AB", 900),
     trial("lab", "kernel_datapath::user_space_switches", "AB", 900),
     trial("lab", "qos::rdma_clusters", "AB", 900),
     trial("lab", "vhba_check::nothing_acknowledged", "AB", 900),
@@ -63,8 +64,8 @@ pub struct TrialOptions {
     /// Override which rails use RDMA: A, B, AB, or empty for none.
     #[arg(long)]
     rails: Option<String>,
-    /// Tests to run: forwarding, esp, verbs, rdma, rdma_cluster, qos, vhba_check, fibre_channel, lio, scsi_disks,
-    /// agent, permits, or a subset such as verbs::delivery. iscsi_test_cu runs only if named.
+    /// Tests to run: forwarding, esp, verbs, rdma, rdma_cluster, rdma_disks, qos, vhba_check, fibre_channel, lio,
+    /// scsi_disks, agent, permits, or a subset such as verbs::delivery. iscsi_test_cu runs only if named.
     only: Vec<String>,
 }
 

@@ -8,6 +8,7 @@ use std::process::Command;
 use anyhow::{Context, Result};
 use twinrail_proto::domain::Rail;
 
+use super::ipoib::Cable;
 use super::janitor::Registration;
 use super::layout::{ECHO_PORT, IPERF_PORT, LAN_HOST, LAN_HOST_NAME, LAN_HOST_V6, Layout, MachineKind, Segment};
 use super::programs::Programs;
@@ -44,8 +45,9 @@ pub fn build(layout: Layout) -> Result<Lab> {
     }
     mount_small_disk(&layout, &run_dir)?;
     build_fabric(&fabric, &layout)?;
+    let mut ipoib_cables = Vec::new();
     for machine in machines.values() {
-        connect(&fabric, machine, &layout)?;
+        ipoib_cables.extend(connect(&fabric, machine, &layout)?);
         rdma::connect(&id, &fabric, machine, &layout)?;
         configure(machine, &layout)?;
         if layout.plain {
@@ -57,7 +59,8 @@ pub fn build(layout: Layout) -> Result<Lab> {
         super::web::write_script(&run_dir)?;
     }
     let services = Vec::new();
-    let mut lab = Lab { layout, programs, id, run_dir, fabric, machines, services, keep_logs: false, registration };
+    let mut lab =
+        Lab { layout, programs, id, run_dir, fabric, machines, services, ipoib_cables, keep_logs: false, registration };
     lab.services = start_services(&lab)?;
     Ok(lab)
 }
@@ -102,15 +105,20 @@ pub fn port(machine: &str, segment: Segment) -> String {
 }
 
 /// Both ends are made inside the lab's namespaces: the host never sees them.
-fn connect(fabric: &Namespace, machine: &Machine, layout: &Layout) -> Result<()> {
-    let mut lines = String::new();
+fn connect(fabric: &Namespace, machine: &Machine, layout: &Layout) -> Result<Vec<Cable>> {
+    let (mut lines, mut ipoib_cables) = (String::new(), Vec::new());
     for segment in layout.segments_of(machine.kind) {
         let (port, bridge) = (port(&machine.name, segment), segment.bridge());
         let (device, mtu, peer) = (segment.device(), layout.mtu(segment), machine.namespace.name());
+        if layout.ipoib && Segment::RAILS.contains(&segment) {
+            ipoib_cables.push(Cable::connect(fabric, &port, &machine.namespace, segment, mtu)?);
+            continue;
+        }
         writeln!(lines, "link add {port} mtu {mtu} type veth peer name {device} mtu {mtu} netns {peer}")?;
         writeln!(lines, "link set {port} master {bridge} up")?;
     }
-    fabric.ip(&lines).with_context(|| format!("could not connect {}", machine.name))
+    fabric.ip(&lines).with_context(|| format!("could not connect {}", machine.name))?;
+    Ok(ipoib_cables)
 }
 
 /// Only single packets leave a switch port, and the machine's NIC merges them by GRO.

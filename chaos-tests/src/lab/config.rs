@@ -129,7 +129,8 @@ fn render(layout: &Layout, id: &LabId, name: &str, kind: MachineKind) -> Result<
 }
 
 fn carriers(layout: &Layout) -> Option<PerRail<&'static str>> {
-    let carrier = |rail| if layout.verbs.contains(&rail) { "verbs" } else { "udp" };
+    let rdma = if layout.rdma_disks { "rdma-disks" } else { "verbs" };
+    let carrier = |rail| if layout.verbs.contains(&rail) { rdma } else { "udp" };
     (!layout.verbs.is_empty()).then(|| PerRail { a: carrier(Rail::A), b: carrier(Rail::B) })
 }
 

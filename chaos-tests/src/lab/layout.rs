@@ -137,6 +137,8 @@ pub struct Layout {
     pub lan_mtu: u32,
     /// See [`Self::plain`].
     pub plain: bool,
+    /// See [`Self::ipoib`].
+    pub ipoib: bool,
     /// One of this number of probes fills a frame; 0: none does.
     pub full_size_probes: u64,
     /// A TCP transfer without progress for this number of seconds counts as dead.
@@ -144,6 +146,8 @@ pub struct Layout {
     pub rail_family: RailFamily,
     /// The rails that are RDMA ([`super::rdma`]); the others are UDP.
     pub verbs: Vec<Rail>,
+    /// Those rails send only disk data by RDMA.
+    pub rdma_disks: bool,
     /// A SAN with a disk array ([`super::array`]), and a port of every director on it.
     pub san: bool,
     /// Servers have the application `web` ([`super::web`]), and keep their mounts while the agent restarts.
@@ -199,10 +203,12 @@ impl Layout {
             rail_mtu: JUMBO_MTU,
             lan_mtu: LAN_MTU,
             plain: false,
+            ipoib: false,
             full_size_probes: 0,
             tcp_timeout_s: crate::measure::tcp_stream::DEFAULT_TIMEOUT_S,
             rail_family: RailFamily::default(),
             verbs: setting().verbs.clone(),
+            rdma_disks: false,
             san: false,
             applications: false,
             control_groups: false,
@@ -219,9 +225,14 @@ impl Layout {
     }
 
     /// Ordinary hardware: rails with an MTU of 1500 and without tunnel offload, and switches with finite queues that snoop
-    /// IGMP and MLD. With [`IPOIB_MTU`] it stands in for IPoIB.
+    /// IGMP and MLD.
     pub fn plain(self) -> Self {
         Self { plain: true, rail_mtu: LAN_MTU, ..self }
+    }
+
+    /// IPv4 rails whose devices have the link type and the MTU of IPoIB, and no offloads. A thread forwards their packets.
+    pub fn ipoib(self) -> Self {
+        Self { ipoib: true, rail_mtu: IPOIB_MTU, ..self }
     }
 
     /// For reports.

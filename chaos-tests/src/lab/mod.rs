@@ -39,6 +39,7 @@ pub mod fio;
 pub mod flight;
 pub mod flow;
 pub mod interrupt;
+mod ipoib;
 pub mod janitor;
 pub mod layout;
 pub mod links;
@@ -105,6 +106,7 @@ pub struct Lab {
     pub fabric: Namespace,
     machines: BTreeMap<String, Machine>,
     services: Vec<Process>,
+    ipoib_cables: Vec<ipoib::Cable>,
     keep_logs: bool,
     // Last: it removes the namespaces, after the processes above were ended.
     registration: Registration,
@@ -194,6 +196,7 @@ impl Drop for Lab {
                 eprintln!("{} of lab {} had exited: {status}", process.label(), self.id);
             }
         }
+        self.ipoib_cables.clear();
         self.registration.tear_down();
         if !self.layout.verbs.is_empty()
             && let Err(error) = rdma::wait_until_removed(&self.id)

@@ -96,6 +96,11 @@ pub fn wait_for_port(device: &str, state: &str) -> Result<()> {
     })
 }
 
+pub fn sent_packets(device: &str) -> Result<u64> {
+    let path = Path::new(DEVICES).join(device).join(format!("ports/{PORT}/hw_counters/sent_pkts"));
+    Ok(std::fs::read_to_string(&path).with_context(|| format!("could not read {}", path.display()))?.trim().parse()?)
+}
+
 /// Waits until the lab's devices are gone: the kernel removes a namespace, and what is in it, after the call that asks for it, and
 /// makes no new one meanwhile.
 pub fn wait_until_removed(id: &LabId) -> Result<()> {

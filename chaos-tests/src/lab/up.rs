@@ -14,7 +14,10 @@ pub struct UpOptions {
     /// Ordinary hardware: MTU 1500, no tunnel offload, finite switch queues, IGMP and MLD snooping.
     #[arg(long)]
     plain: bool,
-    /// The rails' MTU [default: 9216, or 1500 with --plain]
+    /// Rail devices with InfiniBand's link type, as with IPoIB. A thread forwards their packets, so they are slow.
+    #[arg(long, conflicts_with_all = ["plain", "ipv6"])]
+    ipoib: bool,
+    /// The rails' MTU [default: 9216; 1500 with --plain; 2044 with --ipoib]
     #[arg(long)]
     rail_mtu: Option<u32>,
     /// Use IPv6 on the rails.
@@ -24,6 +27,7 @@ pub struct UpOptions {
 
 pub fn run(options: &UpOptions) -> Result<()> {
     let layout = if options.plain { Layout::default().plain() } else { Layout::default() };
+    let layout = if options.ipoib { layout.ipoib() } else { layout };
     let rail_family = if options.ipv6 { RailFamily::V6 } else { RailFamily::V4 };
     let rail_mtu = options.rail_mtu.unwrap_or(layout.rail_mtu);
     let mut lab = Lab::build(Layout { rail_mtu, rail_family, separate_cas: true, ..layout })?;

@@ -73,6 +73,20 @@ fn switch_ahead(layout: Layout, wait_for_datapath: fn(&Lab) -> Result<()>) -> Re
 }
 
 #[test]
+fn the_kernel_forwards_and_fails_over_on_ipoib() -> Result<()> {
+    with_traffic(Layout::with_servers(1).ipoib().calm(), &["s1"], |scenario| {
+        let link = scenario.lab.namespace("s1")?.script("ip link show railA")?;
+        ensure!(link.contains("link/infiniband") && link.contains("mtu 2044"), "{link}");
+        scenario.lab.wait_for_kernel("web-1")?;
+        let home = scenario.first_home()?;
+        scenario.lose_director(&home)?;
+        scenario.lab.wait_for_kernel("web-1")?;
+        scenario.finish_unbroken()?;
+        scenario.lab.check_flights().map(drop)
+    })
+}
+
+#[test]
 fn a_profile_leaves_a_dead_agent_whose_kernel_still_sends() -> Result<()> {
     with_cards(Layout::with_servers(2), &["s1"], |lab, cards| {
         lab.wait_for_kernel("web-1")?;

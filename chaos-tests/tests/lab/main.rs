@@ -49,6 +49,7 @@ mod quorum_grace;
 mod rail_cuts;
 mod rates;
 mod rdma_cluster;
+mod rdma_disks;
 mod recovered;
 mod recovery;
 mod renames;

@@ -104,7 +104,7 @@ impl KernelDatapath {
         let is_protected = config.keyring.demands() == Demands::Frames;
         let wanted = match config.datapath {
             DatapathChoice::User => Err(KernelError::Configured),
-            _ if config.kinds.iter().any(|it| *it != RailKind::Udp) => Err(KernelError::Verbs),
+            _ if config.kinds.iter().any(RailKind::sends_frames_by_rdma) => Err(KernelError::Verbs),
             _ if has_its_own_clock() => Err(KernelError::TimeNamespace),
             _ if is_protected => Esp::try_kernel(config.addresses).map_err(KernelError::Protected),
             _ => Ok(()),

@@ -115,6 +115,8 @@ pub struct QosProblem {
 pub enum NotEnforced {
     /// Limits still apply.
     Rdma,
+    /// Limits still apply, and vNICs have their guarantees against other vNICs.
+    RdmaDisks,
     /// Limits still apply.
     UnknownSpeed,
     /// The operator has installed a root qdisc of this kind.
@@ -133,6 +135,11 @@ impl fmt::Display for QosProblem {
             NotEnforced::Rdma => {
                 write!(f, "guarantees are not enforced on {link}: RDMA bypasses the kernel's queues; use IPoIB instead")
             }
+            NotEnforced::RdmaDisks => write!(
+                f,
+                "guarantees on {link} neither cover disks nor hold against them: RDMA bypasses the kernel's queues; to \
+                 enforce them, set `rail = \"udp\"`"
+            ),
             NotEnforced::UnknownSpeed => {
                 write!(f, "guarantees are not enforced on {link}: the device reports no speed; set one with {flag}")
             }

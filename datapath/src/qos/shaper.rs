@@ -18,7 +18,7 @@ use crate::lease::Lease;
 use crate::parts::Shared;
 use crate::periodic::Periodic;
 use crate::priority::Priority;
-use crate::rail::Nanos;
+use crate::rail::{Nanos, RailKind};
 use crate::tempo::SharedTempo;
 
 /// Half of the default hello interval, since each delay makes the grants oscillate more.
@@ -34,6 +34,7 @@ pub(crate) struct Shaper {
 struct State {
     addresses: RailAddresses,
     rdma: [bool; 2],
+    rdma_disks: [bool; 2],
     /// None on a server.
     lease: Option<Arc<Lease>>,
     grants: Arc<OwnGrants>,
@@ -53,6 +54,7 @@ impl Shaper {
         let state = State {
             addresses: config.addresses,
             rdma: shared.rdma,
+            rdma_disks: config.kinds.each_ref().map(|kind| matches!(kind, RailKind::RdmaDisks(_))),
             lease,
             grants: Arc::clone(&shared.grants),
             tempo: Arc::clone(&shared.tempo),
@@ -201,9 +203,10 @@ impl State {
         let mut status = QosStatus::default();
         let problem =
             |link, device: &String, cause: Option<_>| Some(QosProblem { link, device: device.clone(), cause: cause? });
-        status
-            .problems
-            .extend(self.rails().filter_map(|(rail, device, cause)| problem(QosLink::Rail(rail), device, cause)));
+        for (rail, device, cause) in self.rails() {
+            let cause = cause.or(self.rdma_disks[rail.index()].then_some(NotEnforced::RdmaDisks));
+            status.problems.extend(problem(QosLink::Rail(rail), device, cause));
+        }
         for (device, link) in &mut self.links {
             status.problems.extend(problem(link.role, device, link.problem()));
             for (class, bottleneck, rate, drops) in link.sample(now) {

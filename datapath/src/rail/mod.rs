@@ -130,6 +130,8 @@ pub struct RailEnds {
 pub enum RailKind {
     #[default]
     Udp,
+    /// Frames and hellos travel as on [`Self::Udp`]. Only disk data use RDMA, and fall back to TCP where it fails.
+    RdmaDisks(VerbsConfig),
     Verbs(VerbsConfig),
 }
 
@@ -140,10 +142,14 @@ pub(crate) struct Rails {
 }
 
 impl RailKind {
+    pub(crate) fn sends_frames_by_rdma(&self) -> bool {
+        matches!(self, Self::Verbs(_))
+    }
+
     /// Buffers that such a rail takes of its machine's memory.
     fn buffers(&self) -> usize {
         match self {
-            Self::Udp => reassembly::OPEN_MESSAGES,
+            Self::Udp | Self::RdmaDisks(_) => reassembly::OPEN_MESSAGES,
             Self::Verbs(config) => config.buffers(),
         }
     }
@@ -157,7 +163,7 @@ impl Rails {
         let mut open = |rail: Rail| -> Result<RailEnds, StartError> {
             let (address, port) = (config.addresses.on(rail), config.port);
             let ends = match &config.kinds[rail.index()] {
-                RailKind::Udp => udp::open(address, port, header, &mut memory)?,
+                RailKind::Udp | RailKind::RdmaDisks(_) => udp::open(address, port, header, &mut memory)?,
                 RailKind::Verbs(verbs) => {
                     verbs::open(address, port, (header, config.keyring.clone()), verbs, &mut memory)?
                 }

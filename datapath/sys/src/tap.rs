@@ -25,19 +25,7 @@ impl Tap {
     /// Makes the device; fails when any device has this name. `InvalidInput`: the name is empty or longer than 15
     /// bytes.
     pub fn create(name: &str) -> io::Result<Self> {
-        let file = OpenOptions::new()
-            .read(true)
-            .write(true)
-            .custom_flags(libc::O_NONBLOCK | libc::O_CLOEXEC)
-            .open("/dev/net/tun")?;
-        let Some(mut request) = request_for(name.as_bytes()).filter(|_| !name.is_empty()) else {
-            return Err(io::Error::new(io::ErrorKind::InvalidInput, "a device name must have 1 to 15 bytes"));
-        };
-        let flags = libc::IFF_TAP | libc::IFF_NO_PI | libc::IFF_VNET_HDR | libc::IFF_TUN_EXCL;
-        request.ifr_ifru.ifru_flags = flags as i16;
-        // SAFETY: TUNSETIFF reads and writes an ifreq, and `request` is one.
-        check(unsafe { libc::ioctl(file.as_raw_fd(), libc::TUNSETIFF, &raw mut request) })?;
-        let tap = Self { file };
+        let tap = Self { file: create_device(name, libc::IFF_TAP | libc::IFF_VNET_HDR)? };
         tap.set_header()?;
         tap.set_offloads()?;
         Ok(tap)
@@ -85,6 +73,30 @@ impl Tap {
     pub fn write(&self, frame: &[u8]) -> io::Result<usize> {
         (&self.file).write(frame)
     }
+}
+
+/// Creates a TUN device with InfiniBand's link type, which stands in for IPoIB in tests. The file reads and writes IP
+/// packets, and does not block.
+pub fn create_infiniband_tun(name: &str) -> io::Result<File> {
+    let file = create_device(name, libc::IFF_TUN)?;
+    // SAFETY: TUNSETLINK takes its value in place of a pointer.
+    check(unsafe { libc::ioctl(file.as_raw_fd(), libc::TUNSETLINK, libc::c_ulong::from(libc::ARPHRD_INFINIBAND)) })?;
+    Ok(file)
+}
+
+fn create_device(name: &str, flags: c_int) -> io::Result<File> {
+    let file = OpenOptions::new()
+        .read(true)
+        .write(true)
+        .custom_flags(libc::O_NONBLOCK | libc::O_CLOEXEC)
+        .open("/dev/net/tun")?;
+    let Some(mut request) = request_for(name.as_bytes()).filter(|_| !name.is_empty()) else {
+        return Err(io::Error::new(io::ErrorKind::InvalidInput, "a device name must have 1 to 15 bytes"));
+    };
+    request.ifr_ifru.ifru_flags = (flags | libc::IFF_NO_PI | libc::IFF_TUN_EXCL) as i16;
+    // SAFETY: TUNSETIFF reads and writes an ifreq, and `request` is one.
+    check(unsafe { libc::ioctl(file.as_raw_fd(), libc::TUNSETIFF, &raw mut request) })?;
+    Ok(file)
 }
 
 /// Of a device that another process has made.

@@ -120,6 +120,7 @@ fn a_token_holds_for_its_ca_its_scope_and_its_time_and_not_when_altered() {
         ends: 100,
         authority: ours.fingerprint(),
         verbs: [false, true],
+        rdma_disks: [true, false],
         protects_frames: true,
         aes_gcm: true,
         directors: vec![(Name::new("d1").unwrap(), rails)],

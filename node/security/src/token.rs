@@ -25,8 +25,9 @@ pub struct Token {
     pub id: u64,
     pub ends: Seconds,
     pub authority: Fingerprint,
-    /// Whether each rail uses RDMA.
+    /// Whether each rail uses RDMA for everything, or only for disk data.
     pub verbs: [bool; 2],
+    pub rdma_disks: [bool; 2],
     pub protects_frames: bool,
     pub aes_gcm: bool,
     pub directors: Vec<(Name, RailAddresses)>,
@@ -75,12 +76,13 @@ impl Token {
             ends,
             authority,
             verbs,
+            rdma_disks,
             protects_frames,
             aes_gcm,
             directors,
         } = self;
-        let flags =
-            u8::from(verbs[0]) | u8::from(verbs[1]) << 1 | u8::from(*protects_frames) << 2 | u8::from(*aes_gcm) << 3;
+        let bits = [verbs[0], verbs[1], *protects_frames, *aes_gcm, rdma_disks[0], rdma_disks[1]];
+        let flags = (0..).zip(bits).fold(0, |flags, (place, bit)| flags | u8::from(bit) << place);
         let head = format!("{cluster} {} {name} {id:x} {ends} {} {flags}", kind.word(), BASE64.encode(authority.0));
         directors.iter().fold(head, |all, (name, rails)| format!("{all} {name} {} {}", rails.a, rails.b))
     }
@@ -99,6 +101,7 @@ impl Token {
             ends: ends.parse().ok()?,
             authority: Fingerprint(BASE64.decode(authority).ok()?.try_into().ok()?),
             verbs: [flags & 1 != 0, flags & 2 != 0],
+            rdma_disks: [flags & 16 != 0, flags & 32 != 0],
             protects_frames: flags & 4 != 0,
             aes_gcm: flags & 8 != 0,
             directors: directors.chunks(3).map(director).collect::<Option<Vec<_>>>().filter(|it| !it.is_empty())?,

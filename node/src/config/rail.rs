@@ -34,17 +34,33 @@ pub struct RailChoice {
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
-#[serde(rename_all = "lowercase")]
+#[serde(rename_all = "kebab-case")]
 pub enum Transport {
     /// The kernel's sockets.
     #[default]
     Udp,
-    /// RDMA: InfiniBand, RoCE.
+    /// The kernel's network for frames, and RDMA for disk data.
+    RdmaDisks,
+    /// RDMA for both.
     Verbs,
 }
 
+impl Transport {
+    /// As in a configuration file.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Udp => "udp",
+            Self::RdmaDisks => "rdma-disks",
+            Self::Verbs => "verbs",
+        }
+    }
+}
+
 #[derive(Deserialize)]
-#[serde(untagged, expecting = "\"udp\", \"verbs\", or { a = …, b = … } with one of these for each rail")]
+#[serde(
+    untagged,
+    expecting = "\"udp\", \"rdma-disks\", \"verbs\", or { a = …, b = … } with one of these for each rail"
+)]
 enum WrittenRail {
     Both(Transport),
     Each(EachRail),
@@ -66,7 +82,7 @@ impl From<WrittenRail> for RailChoice {
     }
 }
 
-/// `[verbs.a]` and `[verbs.b]`: how the rails that are carried by verbs are reached.
+/// `[verbs.a]` and `[verbs.b]`: the settings of the rails that use RDMA.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Verbs {
@@ -127,9 +143,13 @@ impl VerbsRail {
 
 /// The transports of rail A and rail B.
 pub fn rail_kinds(choice: RailChoice, verbs: &Verbs) -> [RailKind; 2] {
-    [(choice.a, &verbs.a), (choice.b, &verbs.b)].map(|(carrier, table)| match carrier {
-        Transport::Udp => RailKind::Udp,
-        Transport::Verbs => RailKind::Verbs(table.clone().unwrap_or_default().config()),
+    [(choice.a, &verbs.a), (choice.b, &verbs.b)].map(|(transport, table)| {
+        let config = table.clone().unwrap_or_default().config();
+        match transport {
+            Transport::Udp => RailKind::Udp,
+            Transport::RdmaDisks => RailKind::RdmaDisks(config),
+            Transport::Verbs => RailKind::Verbs(config),
+        }
     })
 }
 
@@ -139,7 +159,9 @@ pub(super) fn check_rails(choice: RailChoice, verbs: &Verbs) -> Vec<Problem> {
     for (rail, carrier, table) in [("a", choice.a, &verbs.a), ("b", choice.b, &verbs.b)] {
         match (carrier, table) {
             (_, None) => {}
-            (Transport::Verbs, Some(table)) => found.extend(table.problems(rail).into_iter().flatten()),
+            (Transport::RdmaDisks | Transport::Verbs, Some(table)) => {
+                found.extend(table.problems(rail).into_iter().flatten())
+            }
             (Transport::Udp, Some(_)) => {
                 let problem = format!("rail {rail} does not use verbs: set `rail`, or remove this section");
                 found.push(Problem::new(format!("verbs.{rail}"), problem));
@@ -177,6 +199,10 @@ mod tests {
             ("", [RailKind::Udp, RailKind::Udp]),
             ("rail = 'udp'", [RailKind::Udp, RailKind::Udp]),
             ("rail = 'verbs'", [verbs(), verbs()]),
+            (
+                "rail = 'rdma-disks'\n[verbs.b]\ndevice = 'mlx5_0'\nmtu = 4096\nservice_level = 3",
+                [VerbsConfig::default(), named.clone()].map(RailKind::RdmaDisks),
+            ),
             ("rail = { a = 'verbs', b = 'udp' }", [verbs(), RailKind::Udp]),
             (
                 "rail = { a = 'udp', b = 'verbs' }\n[verbs.b]\ndevice = 'mlx5_0'\nmtu = 4096\nservice_level = 3",
@@ -191,8 +217,8 @@ mod tests {
     #[test]
     fn what_cannot_be_or_changes_nothing_is_refused_by_name() {
         let table = [
-            ("rail = 'tcp'", "\"udp\", \"verbs\", or"),
-            ("rail = { a = 'verbs' }", "\"udp\", \"verbs\", or"),
+            ("rail = 'tcp'", "\"udp\", \"rdma-disks\", \"verbs\", or"),
+            ("rail = { a = 'verbs' }", "\"udp\", \"rdma-disks\", \"verbs\", or"),
             ("[verbs.a]\nport = 1", "verbs.a: rail a does not use verbs"),
             ("rail = 'verbs'\n[verbs.c]", "unknown field `c`"),
             ("rail = 'verbs'\n[verbs.a]\ndevise = 'x'", "unknown field `devise`"),

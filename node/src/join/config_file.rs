@@ -6,22 +6,23 @@ use twinrail_proto::domain::{Name, RailAddresses};
 use twinrail_security::Token;
 
 use super::redeem::{JoinError, cannot};
-use crate::config::{self, InitialDirector};
+use crate::config::{self, InitialDirector, Transport};
 
 /// The settings that directors and servers have in common.
 pub struct Machine {
     pub cluster: String,
     pub name: Name,
     pub rails: RailAddresses,
-    pub verbs: [bool; 2],
+    pub transports: [Transport; 2],
     pub protects_frames: bool,
     pub aes_gcm: bool,
 }
 
 impl Machine {
     pub fn of(token: &Token, rails: RailAddresses) -> Self {
-        let Token { principal, verbs, protects_frames, aes_gcm, .. } = token.clone();
-        Self { cluster: principal.cluster, name: principal.name, rails, verbs, protects_frames, aes_gcm }
+        let Token { principal, verbs, rdma_disks, protects_frames, aes_gcm, .. } = token.clone();
+        let transports = [0, 1].map(|rail| transport(verbs[rail], rdma_disks[rail]));
+        Self { cluster: principal.cluster, name: principal.name, rails, transports, protects_frames, aes_gcm }
     }
 
     pub fn director(&self, data_dir: &Path, join: bool, directors: &[InitialDirector]) -> Result<String, JoinError> {
@@ -58,14 +59,14 @@ impl Machine {
     }
 
     fn common(&self, role: &str, keys: &str) -> String {
-        let Self { cluster, name, rails: RailAddresses { a, b }, verbs, .. } = self;
+        let Self { cluster, name, rails: RailAddresses { a, b }, transports, .. } = self;
         let mut text = format!(
             "# Configuration of a Twinrail {role}. After a change, run `twinrail check-config FILE` and restart twinrail-{role}.\n\
              # /usr/share/doc/twinrail-{role}/examples/{role}.toml describes all settings.\n\n\
              cluster = \"{cluster}\"\nname = \"{name}\"\n{keys}"
         );
-        if verbs.contains(&true) {
-            let [a, b] = verbs.map(|verbs| if verbs { "verbs" } else { "udp" });
+        if *transports != [Transport::Udp; 2] {
+            let [a, b] = transports.map(Transport::name);
             text += &format!(
                 "# The transport of each rail: the same on all machines.\nrail = {{ a = \"{a}\", b = \"{b}\" }}\n"
             );
@@ -74,6 +75,14 @@ impl Machine {
         text.extend(self.protects_frames.then_some("protect = \"frames\"\n"));
         text.extend(self.aes_gcm.then_some("cipher = \"aes-gcm\"\n"));
         text
+    }
+}
+
+pub fn transport(verbs: bool, rdma_disks: bool) -> Transport {
+    match (verbs, rdma_disks) {
+        (true, _) => Transport::Verbs,
+        (false, true) => Transport::RdmaDisks,
+        (false, false) => Transport::Udp,
     }
 }
 

@@ -18,7 +18,7 @@ use twinrail_proto::grpc::v1::director_service_client::DirectorServiceClient;
 use twinrail_security::{Authority, files};
 
 use super::address::{describe, own_addresses};
-use super::config_file::Machine;
+use super::config_file::{Machine, transport};
 use super::redeem::{Given, JoinError, cannot};
 use super::unit;
 use crate::config::{self, DIRECTOR_FILE, DirectorConfig, InitialDirector};
@@ -44,7 +44,11 @@ pub struct DirectorInit {
     /// This machine's address on rail B.
     #[arg(long, value_name = "ADDRESS")]
     rail_b: IpAddr,
-    /// Use RDMA on both rails. Machines that join adopt this setting.
+    /// Use RDMA for disk data, and the kernel datapath for frames. Recommended for InfiniBand and RoCE. Machines that
+    /// join adopt this setting.
+    #[arg(long, conflicts_with = "verbs")]
+    rdma_disks: bool,
+    /// Use RDMA for disk data and frames, without the kernel datapath. Machines that join adopt this setting.
     #[arg(long)]
     verbs: bool,
     /// Time for which vNICs and disks continue without a quorum, such as 7d. See `twinrail cluster update`.
@@ -95,12 +99,19 @@ enum Role {
 /// The cluster is bootstrapped by a temporary process, so the configuration has `join = true` from the start.
 pub fn init_director(arguments: DirectorInit) -> LocalBoxFuture<'static, Result<String, JoinError>> {
     Box::pin(async move {
-        let DirectorInit { cluster, name, rail_a: a, rail_b: b, verbs, quorum_grace, setup } = arguments;
+        let DirectorInit { cluster, name, rail_a: a, rail_b: b, rdma_disks, verbs, quorum_grace, setup } = arguments;
         let (cluster, rails) = (cluster.to_string(), RailAddresses { a, b });
         if let Some(problem) = ways::check(rails, &Default::default()).first() {
             return Err(JoinError::Unfit(problem.text.replace("`[rails]`", "the command")));
         }
-        let machine = Machine { cluster, name, rails, verbs: [verbs; 2], protects_frames: false, aes_gcm: false };
+        let machine = Machine {
+            cluster,
+            name,
+            rails,
+            transports: [transport(verbs, rdma_disks); 2],
+            protects_frames: false,
+            aes_gcm: false,
+        };
         let config = setup.check(&machine, DirectorRole::Active).await?;
         if std::os::unix::net::UnixStream::connect(API_SOCKET).is_ok() {
             return Err(JoinError::Unfit("a director is already running on this machine".to_owned()));

@@ -30,6 +30,7 @@ fn machine(authority: &Authority) -> TempDir {
             ends: now() + 60,
             authority: authority.fingerprint(),
             verbs: [false; 2],
+            rdma_disks: [false; 2],
             protects_frames: false,
             aes_gcm: false,
             directors: vec![(Name::new("d2").unwrap(), rails)],

@@ -27,6 +27,8 @@ pub struct Path {
     /// Why it is not known which LUNs there are. Empty: it is.
     pub problem: String,
     pub requested: Requested,
+    /// Why the data use TCP instead of RDMA. Empty if they use what is configured.
+    pub rdma_failure: String,
 }
 
 /// What a vHBA has carried since it began.

@@ -9,6 +9,7 @@ use twinrail_datapath_sys::{Epoll, Events, awake_ns};
 use super::clients::Clients;
 use super::engine::Engine;
 use super::inbound::Order;
+use super::status::{Counts, Path};
 use super::vhba::{Changed, Shared, VhbaConfig};
 use crate::batching::Batching;
 use crate::commands::Initiator;
@@ -179,9 +180,10 @@ impl Thread {
 
     fn tell(&mut self, now: Nanos) {
         let replayed = self.rails.initiator().replayed();
-        self.shared.tell_counts(super::status::Counts { replayed, ..self.engine.counts() });
+        self.shared.tell_counts(Counts { replayed, ..self.engine.counts() });
         if self.engine.take_changed() {
-            self.shared.tell(self.engine.disks(), self.engine.path());
+            let rdma_failure = self.rails.rdma_failure().unwrap_or_default().to_owned();
+            self.shared.tell(self.engine.disks(), Path { rdma_failure, ..self.engine.path() });
             (self.changed)();
         }
         if self.engine.has_ended(now) {

@@ -39,13 +39,41 @@ fn world(test: u8) -> World {
 }
 
 fn ports(test: u8) -> [DataPorts; 2] {
-    let ports = |device: String, machine| {
-        let config = VerbsConfig { device: Some(device), ..VerbsConfig::default() };
-        let kinds = [RailKind::Verbs(config.clone()), RailKind::Verbs(config)];
-        DataPorts::open(addresses(test, machine), &kinds).expect("ports")
-    };
+    ports_of(test, RailKind::Verbs, devices())
+}
+
+fn ports_of(test: u8, kind: fn(VerbsConfig) -> RailKind, [agent, director]: [String; 2]) -> [DataPorts; 2] {
+    [(agent, 9), (director, 1)].map(|(device, machine)| {
+        let kind = kind(VerbsConfig { device: Some(device), ..VerbsConfig::default() });
+        DataPorts::open(addresses(test, machine), &[kind.clone(), kind]).expect("ports")
+    })
+}
+
+/// Transfers data in both directions, and returns why that did not use RDMA.
+fn rdma_failure(world: &mut World) -> Option<String> {
+    world.write(100, 1);
+    world.holds(100, 1);
+    world.agent.rdma_failure().map(str::to_owned)
+}
+
+#[test]
+#[ignore = "needs RDMA devices: the guest runs it"]
+fn disks_fall_back_to_tcp_only_if_rdma_fails() {
+    let world = |test, devices| World::with_home(test, ports_of(test, RailKind::RdmaDisks, devices));
     let [first, second] = devices();
-    [ports(first, 9), ports(second, 1)]
+    assert_eq!(rdma_failure(&mut world(10, devices())), None);
+    assert!(rdma_failure(&mut world(11, ["absent".into(), second.clone()])).is_some());
+    assert!(rdma_failure(&mut world(12, [first.clone(), "absent".into()])).is_some());
+
+    // Both ports are active, but the switch drops RoCE.
+    let qdisc = |change: &str| {
+        let command = format!("tc qdisc {change}");
+        assert!(std::process::Command::new("sh").args(["-c", &command]).status().unwrap().success());
+    };
+    qdisc(&format!("add dev {second} root netem loss 100%"));
+    let failure = std::panic::catch_unwind(|| rdma_failure(&mut world(13, devices())));
+    qdisc(&format!("del dev {second} root"));
+    assert!(failure.unwrap().is_some());
 }
 
 #[test]

@@ -28,7 +28,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use tokio::sync::{Notify, watch};
 use tokio::task::JoinSet;
 use twinrail_datapath::edge::tap::{OpenTaps, TapDevices};
-use twinrail_proto::domain::{AdapterId, Name, RailAddresses};
+use twinrail_proto::domain::{AdapterId, Name, Rail, RailAddresses};
 use twinrail_proto::grpc::internal::v1::{HolderOrder, HolderReport, device_report};
 
 use super::vhba::{Common, LunMemory};
@@ -121,6 +121,18 @@ impl DeviceDaemon {
             vhbas.iter_mut().for_each(|it| it.problem.clone_from(&problem));
         }
         vhbas
+    }
+
+    /// Describes the first vHBA that has fallen back from RDMA to TCP.
+    pub fn rdma_failure(&self) -> Option<String> {
+        let reports = self.reports.borrow();
+        let mut paths = reports.vhbas.iter().filter_map(|device| device.vhba.as_ref());
+        let path = paths.find(|path| !path.rdma_failure.is_empty())?;
+        let (director, rail) = (&path.director, Rail::ALL.get(path.rail as usize)?);
+        Some(format!(
+            "disk data use TCP, because RDMA to director {director} failed on rail {rail}: {}",
+            path.rdma_failure
+        ))
     }
 
     pub fn too_old(&self) -> Option<String> {

@@ -38,6 +38,7 @@ impl Runner {
             (Reason::DeviceDaemonOutdated, self.daemon.too_old()),
             (Reason::DeviceDaemonOutdated, self.daemon.ignores_vms()),
             (Reason::DeviceDaemonOutdated, self.daemon.ignores_stand_ins(self.consents.stand_ins().next().is_some())),
+            (Reason::RdmaFailed, self.daemon.rdma_failure()),
             (Reason::ClockSkew, self.keys.problem()),
         ];
         let others = others.into_iter().filter_map(|(reason, text)| Some(problem(reason, text?)));

@@ -60,7 +60,7 @@ fn lun(lun: u16, state: &DiskState, place: &Place, assigned: &Assigned) -> wire:
 }
 
 fn vhba_path(path: &Path, counts: Counts, names: &BTreeMap<DirectorId, Name>, bound_since: u64) -> wire::VhbaPath {
-    let Path { attached, refusal, problem: _, requested } = path;
+    let Path { attached, refusal, problem: _, requested, rdma_failure } = path;
     let Counts { held, commands, read_octets, written_octets, replayed, errors } = counts;
     let director = attached.and_then(|(home, _)| names.get(&home.director)).map_or_else(String::new, Name::to_string);
     wire::VhbaPath {
@@ -76,5 +76,6 @@ fn vhba_path(path: &Path, counts: Counts, names: &BTreeMap<DirectorId, Name>, bo
         write_requested: requested.write,
         read_requested: requested.read,
         bound_since,
+        rdma_failure: rdma_failure.clone(),
     }
 }

@@ -39,6 +39,7 @@ impl Cluster {
             ends: now() + TOKEN_LIFETIME.as_secs(),
             authority: authorities.presenting().fingerprint(),
             verbs: [core.config.rail.a, core.config.rail.b].map(|it| it == Transport::Verbs),
+            rdma_disks: [core.config.rail.a, core.config.rail.b].map(|it| it == Transport::RdmaDisks),
             protects_frames: core.config.rails.protect == Protect::Frames,
             aes_gcm: core.config.rails.cipher == CipherSetting::AesGcm,
             directors: asked.map(|(name, it)| (name.clone(), it.rails)).collect(),

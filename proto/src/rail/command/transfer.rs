@@ -35,6 +35,9 @@ pub struct Fetched {
 }
 
 impl Meeting {
+    /// The answer of a director that does not use RDMA on this rail. No connection has queue pair 0.
+    pub const DECLINED: Self = Self { gid: [0; 16], lid: 0, mtu: 1, queue_pair: 0, first_packet: 0 };
+
     pub(super) fn write(&self, into: &mut Vec<u8>) {
         let Self { gid, lid, mtu, queue_pair, first_packet } = self;
         into.extend(gid);

@@ -27,11 +27,23 @@ impl LocalPort {
 }
 
 impl Transfer {
-    pub fn new(port: &Arc<LocalPort>, _asks: bool) -> io::Result<Self> {
+    pub fn new(port: &Arc<LocalPort>, _asks: bool, _is_optional: bool) -> io::Result<Self> {
         match **port {}
     }
 
     pub fn meeting(&self) -> Parcel {
+        match *self {}
+    }
+
+    pub fn may_be_declined(&self) -> bool {
+        match *self {}
+    }
+
+    pub fn has_unread_data(&self) -> bool {
+        match *self {}
+    }
+
+    pub fn has_worked(&self) -> bool {
         match *self {}
     }
 

@@ -1,5 +1,5 @@
-//! RDMA transfer of command data on verbs rails. Heads use the connection's TCP stream, as on any rail. The receiver
-//! reads data of a block or more from the sender's registered memory into its own.
+//! RDMA transfer of command data on `verbs` and `rdma-disks` rails. Heads use the connection's TCP stream, as on any rail.
+//! The receiver reads data of a block or more from the sender's registered memory into its own.
 //!
 //! ```text
 //!   sender                                                           receiver

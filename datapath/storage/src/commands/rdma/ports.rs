@@ -19,6 +19,8 @@ pub struct DataPorts {
 struct DataPort {
     address: IpAddr,
     config: VerbsConfig,
+    /// Hellos do not show whether RDMA works on this rail, so connections may do without it.
+    is_optional: bool,
     /// Only connections keep the device open, because some drivers block the removal of an open device.
     shared: Mutex<Weak<LocalPort>>,
 }
@@ -26,17 +28,30 @@ struct DataPort {
 impl DataPorts {
     pub fn open(own: RailAddresses, kinds: &[RailKind; 2]) -> Result<Self, StartError> {
         let open = |rail: Rail| -> Result<_, StartError> {
-            let RailKind::Verbs(config) = &kinds[rail.index()] else { return Ok(None) };
+            let (config, is_optional) = match &kinds[rail.index()] {
+                RailKind::Udp => return Ok(None),
+                RailKind::RdmaDisks(config) => (config.clone(), true),
+                RailKind::Verbs(config) => (config.clone(), false),
+            };
             let address = own.on(rail);
-            LocalPort::find(address, config).map_err(|source| StartError::OpenVerbs { address, source })?;
-            Ok(Some(Arc::new(DataPort { address, config: config.clone(), shared: Mutex::default() })))
+            match LocalPort::find(address, &config) {
+                Ok(_) => {}
+                Err(error) if is_optional => tracing::warn!(%rail, %error, "cannot open RDMA; disk data use TCP"),
+                Err(source) => return Err(StartError::OpenVerbs { address, source }),
+            }
+            Ok(Some(Arc::new(DataPort { address, config, is_optional, shared: Mutex::default() })))
         };
         Ok(Self { of: [open(Rail::A)?, open(Rail::B)?] })
     }
 
     /// This end of a new connection on a rail; None: its data go by the stream. `asks`: the connection was made by this end.
     pub(in crate::commands) fn transfer(&self, rail: Rail, asks: bool) -> io::Result<Option<Transfer>> {
-        self.of[rail.index()].as_ref().map(|it| Transfer::new(&it.current()?, asks)).transpose()
+        self.of[rail.index()].as_ref().map(|it| Transfer::new(&it.current()?, asks, it.is_optional)).transpose()
+    }
+
+    /// Whether the rail uses RDMA, but data may go by the stream where that fails.
+    pub(in crate::commands) fn is_optional(&self, rail: Rail) -> bool {
+        self.of[rail.index()].as_ref().is_some_and(|port| port.is_optional)
     }
 }
 

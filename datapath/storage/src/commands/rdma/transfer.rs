@@ -19,6 +19,9 @@ const SHORTEST: usize = 4096;
 /// Reads that the hardware of both ends carries out at a time: every device does so many.
 const READS_IN_HARDWARE: u8 = 4;
 
+/// The fallback to TCP needs reads that fail, and Soft-RoCE takes the usual 7 retries to mean for ever.
+const RETRIES_BEFORE_FALLBACK: u8 = 6;
+
 /// One end of a connection, as far as data are concerned.
 pub struct Transfer {
     /// The first to go: then no peer reads what is lent, and nothing of ours is under way.
@@ -29,7 +32,12 @@ pub struct Transfer {
     ours: Meeting,
     /// This end made the connection, and speaks first.
     asks: bool,
+    /// Either end may decline RDMA, and all data then go by the stream.
+    is_optional: bool,
     met: bool,
+    /// The number of places that either end has yet to read, and whether any has been read.
+    unread: u32,
+    has_worked: bool,
     /// Where the data of the next parcel are.
     place: Option<Place>,
     offers: Offers,
@@ -38,7 +46,7 @@ pub struct Transfer {
 }
 
 impl Transfer {
-    pub fn new(port: &Arc<LocalPort>, asks: bool) -> io::Result<Self> {
+    pub fn new(port: &Arc<LocalPort>, asks: bool, is_optional: bool) -> io::Result<Self> {
         let domain = Domain::new(&port.context)?;
         let completions = CompletionQueue::new(&port.context, READS)?;
         completions.arm()?;
@@ -55,7 +63,10 @@ impl Transfer {
             polled: Completions::with_room_for(READS as usize),
             port: Arc::clone(port),
             asks,
+            is_optional,
             met: false,
+            unread: 0,
+            has_worked: false,
             place: None,
             offers: Offers::new(&domain),
             fetches: Fetches::new(&domain),
@@ -68,12 +79,26 @@ impl Transfer {
         of_connection(Body::Meeting(self.ours))
     }
 
+    /// Whether the peer may still decline: a server by omitting the handshake, and a director by [`Meeting::DECLINED`].
+    pub fn may_be_declined(&self) -> bool {
+        self.is_optional && !self.met
+    }
+
+    pub fn has_unread_data(&self) -> bool {
+        self.unread > 0
+    }
+
+    pub fn has_worked(&self) -> bool {
+        self.has_worked
+    }
+
     /// Lets the peer read a parcel's data; None: they go by the stream.
     pub fn lend(&mut self, parcel: &Parcel) -> Option<Place> {
         if !self.met || parcel.data.len() < SHORTEST {
             return None;
         }
         let place = self.offers.lend(&parcel.data);
+        self.unread += u32::from(place.is_ok());
         place.inspect_err(|error| tracing::warn!(%error, "cannot send command data by RDMA; using TCP")).ok()
     }
 
@@ -89,8 +114,11 @@ impl Transfer {
                     "the peer's RDMA handshake is missing or repeated; check that both machines use RDMA on this rail",
                 ));
             }
-            (Body::Place(place), true) => self.place = Some(place),
-            (Body::Fetched(Fetched { places }), true) => self.offers.take_back(places)?,
+            (Body::Place(place), true) => (self.place, self.unread) = (Some(place), self.unread.saturating_add(1)),
+            (Body::Fetched(Fetched { places }), true) => {
+                self.offers.take_back(places)?;
+                (self.unread, self.has_worked) = (self.unread - places, true);
+            }
             (body, true) => {
                 let parcel = Parcel { head: Head { body, ..parcel.head }, ..parcel };
                 self.fetches.push(parcel, self.place.take())?;
@@ -122,6 +150,7 @@ impl Transfer {
                 if let Some(buffer) = self.queue_pair.finish_read(&completion) {
                     self.fetches.landed(buffer);
                     self.fetched += 1;
+                    (self.unread, self.has_worked) = (self.unread - 1, true);
                 }
             }
         }
@@ -129,7 +158,9 @@ impl Transfer {
 
     fn meet(&mut self, peer: &Meeting) -> io::Result<()> {
         let Meeting { gid, lid, mtu, queue_pair, first_packet } = *peer;
-        let route = Route { reads: READS_IN_HARDWARE, remote_reads: true, ..self.port.route(mtu.min(self.ours.mtu)) };
+        let usual = self.port.route(mtu.min(self.ours.mtu));
+        let retries = if self.is_optional { RETRIES_BEFORE_FALLBACK } else { usual.retries };
+        let route = Route { reads: READS_IN_HARDWARE, remote_reads: true, retries, ..usual };
         self.queue_pair.connect(self.ours.first_packet, &Endpoint { queue_pair, first_packet, gid, lid }, &route)?;
         self.met = true;
         Ok(())

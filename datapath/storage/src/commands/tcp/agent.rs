@@ -6,13 +6,14 @@ use std::os::fd::{AsFd, BorrowedFd};
 use twinrail_datapath::auth::Keyring;
 use twinrail_datapath::{AdapterQos, Nanos, QosClass};
 use twinrail_datapath_sys::{Epoll, Events, begin_connection};
-use twinrail_proto::domain::{DirectorId, Rail, RailAddresses};
+use twinrail_proto::domain::{DirectorId, RailAddresses};
 
+use super::fallback::{Fallback, Path, Verdict};
 use super::opening::Opening;
-use super::wire::{Seen, Wire};
+use super::wire::{Seen, Wire, WireError};
 use super::{NO_TIME, READY_AT_ONCE};
 use crate::commands::initiator::Effect;
-use crate::commands::rdma::DataPorts;
+use crate::commands::rdma::{DataPorts, Transfer};
 use crate::commands::{Initiator, LinkId};
 
 /// Where the machines are.
@@ -23,7 +24,7 @@ pub struct AgentAddresses {
     pub directors: BTreeMap<DirectorId, RailAddresses>,
     /// The directors' TCP port for command streams.
     pub port: u16,
-    /// By which data go on rails over verbs.
+    /// By which data go on RDMA rails.
     pub data: DataPorts,
     pub keyring: Keyring,
 }
@@ -36,12 +37,24 @@ pub struct TcpInitiator {
     events: Events,
     wires: BTreeMap<LinkId, Wire>,
     class: QosClass,
+    /// Of the newest connection.
+    path: Option<Path>,
+    fallback: Fallback,
 }
 
 impl TcpInitiator {
     pub fn new(initiator: Initiator, addresses: AgentAddresses) -> io::Result<Self> {
         let (epoll, events) = (Epoll::new()?, Events::with_room_for(READY_AT_ONCE));
-        Ok(Self { initiator, addresses, epoll, events, wires: BTreeMap::new(), class: QosClass::default() })
+        Ok(Self {
+            initiator,
+            addresses,
+            epoll,
+            events,
+            wires: BTreeMap::new(),
+            class: QosClass::default(),
+            path: None,
+            fallback: Fallback::default(),
+        })
     }
 
     /// For submitting and for what the control plane says. What follows from it is done by the next turn.
@@ -68,8 +81,14 @@ impl TcpInitiator {
         self.class = class;
         for wire in self.wires.values_mut() {
             wire.set_priority(class.priority);
-            self.initiator.pace(if wire.is_on_verbs_rail() { class.policy } else { AdapterQos::default() });
+            self.initiator.pace(if wire.uses_rdma() { class.policy } else { AdapterQos::default() });
         }
+    }
+
+    /// Why the current connection sends its data by TCP, although its rail is meant to use RDMA.
+    pub fn rdma_failure(&self) -> Option<&str> {
+        let wire = self.wires.get(&self.initiator.attachment()?.link)?;
+        self.fallback.cause(self.path.filter(|_| !wire.uses_rdma())?)
     }
 
     /// Readable when a turn would do something.
@@ -98,6 +117,11 @@ impl TcpInitiator {
         let Some(wire) = self.wires.get_mut(&link) else { return };
         let mut seen = Seen::default();
         let result = wire.look(&mut seen);
+        if let Some(path) = self.path.filter(|_| seen.rdma_declined) {
+            let cause = "the director has no RDMA device there, or another `rail` setting";
+            self.fallback.on_failure(path, Verdict::TryAgain, cause.to_owned(), now);
+            self.set_class(self.class);
+        }
         if seen.opened {
             self.initiator.connected(link, now);
         }
@@ -106,7 +130,7 @@ impl TcpInitiator {
         }
         if let Err(error) = result {
             tracing::info!(link = link.0, %error, "a vHBA's connection ended");
-            self.lose(link, now);
+            self.fail(link, &error, now);
         }
     }
 
@@ -118,20 +142,20 @@ impl TcpInitiator {
             for effect in effects {
                 self.act(effect, now, into);
             }
-            let broken = self.wires.iter_mut().filter_map(|(&link, it)| it.flush(&self.epoll).err().map(|_| link));
-            let broken: Vec<LinkId> = broken.collect();
+            let broken = self.wires.iter_mut().filter_map(|(&link, it)| Some((link, it.flush(&self.epoll).err()?)));
+            let broken: Vec<(LinkId, WireError)> = broken.collect();
             if idle && broken.is_empty() {
                 return;
             }
-            for link in broken {
-                self.lose(link, now);
+            for (link, error) in broken {
+                self.fail(link, &error, now);
             }
         }
     }
 
     fn act(&mut self, effect: Effect, now: Nanos, into: &mut Vec<Effect>) {
         match effect {
-            Effect::Connect { link, director, rail } => match self.connect(link, director, rail) {
+            Effect::Connect { link, director, rail } => match self.connect(link, (director, rail), now) {
                 Ok(wire) => {
                     self.wires.insert(link, wire);
                     self.set_class(self.class);
@@ -157,12 +181,41 @@ impl TcpInitiator {
         }
     }
 
-    fn connect(&self, link: LinkId, director: DirectorId, rail: Rail) -> io::Result<Wire> {
+    fn connect(&mut self, link: LinkId, path @ (director, rail): Path, now: Nanos) -> io::Result<Wire> {
         let unknown = || io::Error::new(io::ErrorKind::NotFound, "the director's addresses are not known");
         let to = self.addresses.directors.get(&director).ok_or_else(unknown)?.on(rail);
-        let transfer = self.addresses.data.transfer(rail, true)?;
+        self.path = Some(path);
+        let transfer = self.transfer(path, now)?;
         let stream = begin_connection(Some(self.addresses.own.on(rail)), SocketAddr::new(to, self.addresses.port))?;
         Wire::new(stream, &self.epoll, link.0, (true, Opening::of_server(&self.addresses.keyring, to)), transfer)
+    }
+
+    fn transfer(&mut self, path @ (_, rail): Path, now: Nanos) -> io::Result<Option<Transfer>> {
+        if self.fallback.avoids_rdma(path, now) {
+            return Ok(None);
+        }
+        match self.addresses.data.transfer(rail, true) {
+            Err(error) if self.addresses.data.is_optional(rail) => {
+                self.fallback.on_failure(path, Verdict::TryAgain, error.to_string(), now);
+                Ok(None)
+            }
+            result => result,
+        }
+    }
+
+    fn fail(&mut self, link: LinkId, error: &WireError, now: Nanos) {
+        if let Some(path) = self.path.filter(|(_, rail)| self.addresses.data.is_optional(*rail))
+            && let Some(transfer) = self.wires.get(&link).and_then(Wire::transfer)
+            && (transfer.has_unread_data() || matches!(error, WireError::Data(_)))
+        {
+            let cause = match error {
+                WireError::Data(error) => error.to_string(),
+                _ => "the connection ended while data were being transferred; see the director's log".to_owned(),
+            };
+            let verdict = if transfer.has_worked() { Verdict::Doubtful } else { Verdict::UseTcp };
+            self.fallback.on_failure(path, verdict, cause, now);
+        }
+        self.lose(link, now);
     }
 
     fn lose(&mut self, link: LinkId, now: Nanos) {

@@ -11,6 +11,7 @@
 
 mod agent;
 mod director;
+mod fallback;
 mod opening;
 mod wire;
 

@@ -3,7 +3,7 @@ use std::net::TcpStream;
 
 use bytes::Bytes;
 use twinrail_datapath_sys::{Epoll, set_priority, tune_tcp};
-use twinrail_proto::rail::command::{Body, CommandError, Head};
+use twinrail_proto::rail::command::{Body, CommandError, Head, Meeting};
 
 use super::opening::{Opened, Opening};
 use crate::commands::Parcel;
@@ -19,9 +19,11 @@ pub struct Wire {
     token: u64,
     inbox: Inbox,
     outbox: Outbox,
-    /// What moves the data, on a rail over verbs.
+    /// What moves the data, on an RDMA rail.
     transfer: Option<Transfer>,
     may_lend: bool,
+    /// A director without RDMA says so once.
+    may_decline: bool,
     connecting: bool,
     /// None: the handshake is over, or there is none.
     opening: Option<Opening>,
@@ -55,6 +57,8 @@ pub enum WireError {
 #[derive(Debug, Default)]
 pub struct Seen {
     pub opened: bool,
+    /// The director has answered that it does not use RDMA here.
+    pub rdma_declined: bool,
     pub parcels: Vec<Parcel>,
 }
 
@@ -76,6 +80,7 @@ impl Wire {
             outbox,
             transfer,
             may_lend: opening.as_ref().is_none_or(Opening::may_lend),
+            may_decline: !connecting,
             connecting,
             opening,
             is_server: connecting,
@@ -105,8 +110,12 @@ impl Wire {
         }
     }
 
-    pub fn is_on_verbs_rail(&self) -> bool {
+    pub fn uses_rdma(&self) -> bool {
         self.transfer.is_some()
+    }
+
+    pub fn transfer(&self) -> Option<&Transfer> {
+        self.transfer.as_ref()
     }
 
     pub fn send(&mut self, parcel: Parcel) {
@@ -192,12 +201,23 @@ impl Wire {
 
     fn take(&mut self, parcel: Parcel, seen: &mut Seen) -> Result<(), WireError> {
         let is_of_connection = matches!(parcel.head.body, Body::Meeting(_) | Body::Place(_) | Body::Fetched(_));
+        let declines =
+            if self.is_server { parcel.head.body == Body::Meeting(Meeting::DECLINED) } else { !is_of_connection };
+        if self.transfer.take_if(|transfer| declines && transfer.may_be_declined()).is_some() && self.is_server {
+            (seen.opened, seen.rdma_declined) = (true, true);
+            return Ok(());
+        }
         match &mut self.transfer {
             Some(transfer) => match transfer.hear(parcel).map_err(WireError::Data)? {
                 Heard::Nothing => {}
                 Heard::Say(answer) => self.outbox.push(answer),
                 Heard::Open => seen.opened = true,
             },
+            None if matches!(parcel.head.body, Body::Meeting(_)) && self.may_decline => {
+                self.may_decline = false;
+                self.outbox
+                    .push(Parcel { head: Head::of_connection(Body::Meeting(Meeting::DECLINED)), data: Bytes::new() });
+            }
             None if is_of_connection => return Err(WireError::OtherRail),
             None => seen.parcels.push(parcel),
         }

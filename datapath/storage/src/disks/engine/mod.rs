@@ -300,7 +300,13 @@ impl<T> Engine<T> {
 
     pub fn path(&self) -> Path {
         let attached = self.attachment.map(|it| (it.home, it.rail));
-        Path { attached, refusal: self.refusal.clone(), problem: self.problem.clone(), requested: self.requested }
+        Path {
+            attached,
+            refusal: self.refusal.clone(),
+            problem: self.problem.clone(),
+            requested: self.requested,
+            ..Path::default()
+        }
     }
 
     pub fn counts(&self) -> Counts {

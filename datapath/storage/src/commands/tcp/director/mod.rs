@@ -324,7 +324,14 @@ impl TcpTargets {
         };
         self.links += 1;
         let link = LinkId(self.links);
-        let transfer = self.data.transfer(rail, false);
+        let transfer = match self.data.transfer(rail, false) {
+            // The connection then declines the server's RDMA handshake.
+            Err(error) if self.data.is_optional(rail) => {
+                tracing::warn!(%from, %rail, %error, "cannot use RDMA for a vHBA connection");
+                Ok(None)
+            }
+            result => result,
+        };
         let opening = Some(Opening::of_director(&self.keyring, from));
         match transfer.and_then(|it| Wire::new(stream, &self.epoll, link.0, (false, opening), it)) {
             Ok(wire) => {
