@@ -6,6 +6,7 @@ use std::os::fd::{AsFd, BorrowedFd};
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
+use std::time::Duration;
 
 use http::Uri;
 use hyper_util::rt::TokioIo;
@@ -41,6 +42,7 @@ pub struct Connector {
     tls: Option<TlsConnector>,
     prepare: fn(BorrowedFd<'_>),
     falls_back: bool,
+    tcp_timeout: Option<Duration>,
     report: Arc<Report>,
 }
 
@@ -51,12 +53,17 @@ impl Connector {
 
     /// For an open cluster.
     pub fn without_tls() -> Self {
-        Self { tls: None, prepare: |_| {}, falls_back: false, report: Arc::new(|_, _| {}) }
+        Self { tls: None, prepare: |_| {}, falls_back: false, tcp_timeout: None, report: Arc::new(|_, _| {}) }
     }
 
     /// `prepare` sets the options of each socket before it connects.
     pub fn preparing(self, prepare: fn(BorrowedFd<'_>)) -> Self {
         Self { prepare, ..self }
+    }
+
+    /// Limits the time for the TCP connection, but not for the TLS handshake.
+    pub fn with_tcp_timeout(self, timeout: Duration) -> Self {
+        Self { tcp_timeout: Some(timeout), ..self }
     }
 
     /// A director that is open gets a connection without TLS.
@@ -104,7 +111,10 @@ impl Connector {
         let socket = if address.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
         socket.set_nodelay(true)?;
         (self.prepare)(socket.as_fd());
-        socket.connect(address).await
+        match self.tcp_timeout {
+            Some(timeout) => tokio::time::timeout(timeout, socket.connect(address)).await?,
+            None => socket.connect(address).await,
+        }
     }
 }
 

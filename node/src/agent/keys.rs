@@ -61,7 +61,7 @@ impl Keys {
             return Err(AgentError::NotJoined { folder, server: config.name.clone() });
         }
         let credentials = Arc::new(Credentials::read(&folder)?);
-        let dial = Dial::tls(Connector::new(Trust::Client(credentials.clone()))?);
+        let dial = Dial::tls_for_agent(Connector::new(Trust::Client(credentials.clone()))?);
         let read = |name| std::fs::read(folder.join(name)).unwrap_or_default();
         let rail_keys = read_rail_keys(&read(files::RAIL_KEY), &read(files::OTHER_RAIL_KEY));
         Ok(Self { dial, credentials: Some(credentials), rail_keys, ..open })

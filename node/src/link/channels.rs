@@ -11,7 +11,7 @@ use tonic::{Code, Request, Status};
 use twinrail_datapath::Machine;
 use twinrail_proto::domain::{Name, Rail, RailAddresses};
 
-use super::dial::Dial;
+use super::dial::{CONNECT_TIMEOUT, Dial};
 use super::paths::{PathWatch, path_lost};
 use crate::config::INTERNAL_PORT;
 use crate::log_throttle::LogThrottle;
@@ -22,9 +22,6 @@ pub const DIRECTOR_KEY: &str = "x-twinrail-director";
 pub const STORE_KEY: &str = "x-twinrail-store";
 /// In which messages of Raft say for which director they are.
 pub const TARGET_KEY: &str = "x-twinrail-target";
-
-/// How long a connection may take to be made. A path that is up answers in microseconds; a machine under load may need longer.
-const CONNECT_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// Who calls. Agents have no director id and no store.
 #[derive(Clone, Debug)]
@@ -217,6 +214,8 @@ pub(crate) fn broken_connection(status: &Status) -> bool {
 mod tests {
     use tokio::sync::watch;
     use twinrail_datapath::PathState;
+    use twinrail_proto::grpc::internal::v1::agent_service_client::AgentServiceClient;
+    use twinrail_security::{Connector, Fingerprint, Trust};
 
     use super::*;
     use crate::link::PathTable;
@@ -241,5 +240,18 @@ mod tests {
         };
         path_table.send_replace(Arc::new(PathTable::new(vec![path])));
         tokio::time::timeout(Duration::from_secs(60), again).await.expect("it is there");
+    }
+
+    #[tokio::test]
+    async fn only_an_agent_waits_for_a_slow_handshake() {
+        let silent = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let connector = Connector::new(Trust::Joining(Fingerprint([0; 32]))).unwrap();
+        let call = async |dial: Dial| {
+            let mut client = AgentServiceClient::new(connect(silent.local_addr().unwrap(), &dial));
+            client.attach(tokio_stream::empty()).await
+        };
+        let mut of_agent = std::pin::pin!(call(Dial::tls_for_agent(connector.clone())));
+        assert!(tokio::time::timeout(CONNECT_TIMEOUT * 2, &mut of_agent).await.is_err(), "the agent gave up");
+        assert!(broken_connection(&call(Dial::tls(connector)).await.unwrap_err()));
     }
 }

@@ -2,12 +2,18 @@
 
 use std::os::fd::BorrowedFd;
 use std::sync::Arc;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use tonic::transport::{Channel, Endpoint};
 use twinrail_security::Connector;
 
 use crate::log_throttle::LogThrottle;
+
+/// How long a connection may take to be made. A path that is up answers in microseconds; a machine under load may need longer.
+pub(super) const CONNECT_TIMEOUT: Duration = Duration::from_millis(500);
+
+/// As long as a director waits for a handshake.
+const AGENT_HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 
 #[derive(Clone)]
 pub struct Dial(Arc<dyn Fn(Endpoint) -> Channel + Send + Sync>);
@@ -33,6 +39,13 @@ impl Dial {
             }
         });
         Self::with(connector)
+    }
+
+    /// All agents may call a director at once. If they gave up on its slow handshakes and began new ones, it would never
+    /// finish any. Only the TCP connection, which the kernel answers, must be prompt.
+    pub fn tls_for_agent(connector: Connector) -> Self {
+        let dial = Self::tls(connector.with_tcp_timeout(CONNECT_TIMEOUT));
+        Self::new(move |endpoint| dial.channel(endpoint.connect_timeout(AGENT_HANDSHAKE_TIMEOUT)))
     }
 
     fn with(connector: Connector) -> Self {
