@@ -14,6 +14,7 @@ use std::sync::Arc;
 use std::thread::JoinHandle;
 
 use anyhow::Result;
+use twinrail_datapath::Priority;
 use twinrail_datapath_sys::{EventFd, Interest, Tap, create_infiniband_tun, wait_ready};
 use twinrail_proto::rail::{ETHERNET_HEADER_LENGTH, OFFLOAD_LENGTH};
 
@@ -51,10 +52,13 @@ impl Drop for Cable {
 
 /// A write fails while its device is down, and the packet is lost.
 fn forward(mut tun: &File, tap: &Tap, stop: &EventFd) -> io::Result<()> {
+    // A real cable does not wait for the machines' programs.
+    Priority::Beacons.take();
     let mut buffer = vec![0; 1 << 16];
     loop {
-        let [.., stopped] = wait_ready([(&tun, Interest::READ), (tap, Interest::READ), (stop, Interest::READ)], None)?;
-        if stopped.readable {
+        let ready @ [.., stopped] =
+            wait_ready([(&tun, Interest::READ), (tap, Interest::READ), (stop, Interest::READ)], None)?;
+        if stopped.readable || ready.iter().any(|device| device.closed) {
             return Ok(());
         }
         while let Ok(length) = tun.read(&mut buffer) {

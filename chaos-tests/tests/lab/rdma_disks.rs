@@ -11,10 +11,17 @@ use twinrail_proto::domain::Rail;
 
 const WITHIN: Duration = Duration::from_secs(20);
 
+/// Fewer hellos than usual in the guest, which also runs the threads of the IPoIB cables.
+const TIMING: &str =
+    "timing = { hello_interval_ms = 250, missed_hellos = 6, director_lost_after_ms = 1500, lease_ms = 15000 }";
+
 #[test]
 fn without_an_rdma_device_disks_use_tcp_and_say_so() -> Result<()> {
     let _place = remnants::place()?;
-    let extra = toml::toml! { rail = "rdma-disks" };
+    let extra = toml::toml! {
+        rail = "rdma-disks"
+        verbs = { a = { device = "absent" }, b = { device = "absent" } }
+    };
     let layout =
         Layout { director_extra: extra.clone(), server_extra: extra, verbs: Vec::new(), ..Layout::one_director(1) };
     Storage::deployed(layout, None, &[(1, 16)])?.check(|storage| reports_the_fallback(&storage.cli()?))
@@ -28,7 +35,9 @@ fn reports_the_fallback(cli: &Cli) -> Result<()> {
 #[ignore = "needs RDMA: `make test-guest` runs it"]
 fn frames_use_the_kernel_while_disks_use_rdma_or_fall_back() -> Result<()> {
     let _place = remnants::place()?;
-    let mut lab = Lab::build(Layout { san: true, rdma_disks: true, ..Layout::with_servers(1).ipoib() })?;
+    let (director_extra, server_extra) = (TIMING.parse()?, TIMING.parse()?);
+    let layout = Layout::with_servers(1).ipoib();
+    let mut lab = Lab::build(Layout { san: true, rdma_disks: true, director_extra, server_extra, ..layout })?;
     let cards = Scenario::deploy_in(&mut lab, &["s1"])?;
     Scenario::new(lab).check(|scenario| {
         let cli = scenario.cli()?;
