@@ -301,3 +301,15 @@ fn with_a_grace_each_stay_of_the_server_has_its_own_login() {
     assert_eq!(tell(Event::Attaching(Stay(7))), "");
     assert_eq!(tell(Event::Attaching(Stay(8))), "stop, log in 2");
 }
+
+#[test]
+fn a_commit_during_the_fence_of_a_stand_in_waits_for_no_logout() {
+    let mut takeover = Takeover::default();
+    for event in [Event::FollowServer, Event::LeaseLive, assigned(EPOCH), Event::Attaching(Stay(7))] {
+        takeover.on_event(event, at(REACHED));
+    }
+    hear(&mut takeover, Heard::LoggedIn, REACHED);
+    let mut tell = |event| short(&takeover.on_event(event, at(REACHED)));
+    assert_eq!(tell(assigned(EPOCH + 1)), "stop");
+    assert_eq!(tell(Event::Attaching(Stay(8))), "log in 2");
+}
