@@ -18,11 +18,10 @@ use crate::priority::Priority;
 use crate::rail::Nanos;
 use crate::tempo::SharedTempo;
 
-/// How often the thread looks who listens, in beacon intervals. That costs something for each server, and a beacon does
-/// not.
+/// How often the listeners are determined, in beacon intervals. Unlike a beacon, that costs time for each server.
 const LOOK_EVERY: Nanos = 6;
 
-/// The longest rest that slow sending can cause.
+/// The upper bound of the extra sleep after slow sends.
 const LONGEST_REST: Nanos = 20_000_000;
 
 /// A server that wants unicast says so several times within this.
@@ -40,7 +39,7 @@ pub(super) struct Beacons {
 /// The peers of the newest table.
 pub(super) type Peers = Arc<ArcSwap<Vec<Arc<PeerEntry>>>>;
 
-/// Who gets beacons.
+/// The recipients of beacons.
 #[derive(Default)]
 struct Listeners {
     /// The group of each rail on which a server was heard, and the servers that ask for unicast.
@@ -52,7 +51,7 @@ struct Listeners {
 /// The beacon interval that servers know of. It shrinks at once, and grows only after it has been announced.
 struct KnownInterval {
     interval: Nanos,
-    /// When the timing last gave an interval that was no longer.
+    /// When the configured interval was last at most `interval`.
     current_at: Nanos,
 }
 

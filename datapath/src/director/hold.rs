@@ -39,7 +39,7 @@ pub(crate) struct Hold {
     open_for: AtomicU64,
     /// When the server said last that it is ready.
     heard: AtomicU64,
-    /// An announcement waits until it says so again.
+    /// Whether an announcement is waiting for the server's next report.
     is_awaited: AtomicBool,
     waiting: Mutex<Waiting>,
     budget: Arc<HoldBudget>,

@@ -81,8 +81,8 @@ use publisher::Publisher;
 use readers::lane_token;
 use workers::Workers;
 
-/// The kernel goes on carrying for so long after the beacons have ended, and for three more intervals of theirs: the
-/// servers have left by then.
+/// After the last beacon, the kernel keeps forwarding for this time plus three beacon intervals. The servers have
+/// switched to other directors by then.
 const LAST_FRAMES: Duration = Duration::from_millis(20);
 
 /// A running datapath. Dropping it says goodbye to the peers, stops and joins the threads, and removes the kernel's programs.

@@ -1,6 +1,7 @@
 //! Beacons: the hellos of the tunnel. They go to its UDP port, and a program notes when each came.
 //!
-//! A director sends one in each [`beacon_interval`] to a multicast group of each rail, so many servers cost it what one does.
+//! A director sends one in each [`beacon_interval`] to a multicast group of each rail, at a cost that is independent of
+//! the number of servers.
 //! A server sends a few each second to every director. They show that the tunnel works in that direction too, and they
 //! ask for unicast where the group's beacons do not arrive.
 //!

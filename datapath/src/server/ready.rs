@@ -23,7 +23,7 @@ use crate::tempo::{SHORTEST_POLL_INTERVAL, SharedTempo};
 const INSISTENCE: Nanos = 3_000_000_000;
 /// For so long it repeats another change, to all directors.
 const REPETITION: Nanos = 50_000_000;
-/// While it insists, the pause between two words is this part of the time since the change.
+/// The interval between repeated reports is the time since the change, divided by this.
 const BACKOFF_SHARE: Nanos = 8;
 /// Between two words at other times.
 const SELDOM: Nanos = 1_000_000_000;
@@ -103,12 +103,12 @@ impl Ready {
         (self.next, self.rest) = (None, (now + SELDOM, reachable(table)));
         for adapter in table.adapters() {
             let (epoch, words) = (adapter.epoch.0, words(adapter));
-            let anew = Known { epoch, words, insist_until: now + INSISTENCE, changed_at: now, said: 0 };
-            let known = self.adapters.entry(adapter.id.0).or_insert(anew);
+            let restarted = Known { epoch, words, insist_until: now + INSISTENCE, changed_at: now, said: 0 };
+            let known = self.adapters.entry(adapter.id.0).or_insert(restarted);
             if (known.epoch, known.words.chosen()) != (epoch, words.chosen()) {
-                *known = anew;
+                *known = restarted;
             } else if known.words != words {
-                *known = Known { insist_until: known.insist_until, ..anew };
+                *known = Known { insist_until: known.insist_until, ..restarted };
             }
             if words.iter().next().is_none() || adapter.device.is_none() {
                 continue;

@@ -50,7 +50,7 @@ struct Vhba {
 #[derive(Clone, Debug, Default, Hash)]
 struct Director {
     is_unreachable: bool,
-    /// Since it became unreachable.
+    /// The state of the probe since the director last became unreachable.
     probe: Probe,
     /// Its last report.
     has_quorum_lease: Option<bool>,

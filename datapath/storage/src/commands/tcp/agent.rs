@@ -24,7 +24,7 @@ pub struct AgentAddresses {
     pub directors: BTreeMap<DirectorId, RailAddresses>,
     /// The directors' TCP port for command streams.
     pub port: u16,
-    /// By which data go on RDMA rails.
+    /// The ports for command data on RDMA rails.
     pub data: DataPorts,
     pub keyring: Keyring,
 }
@@ -37,7 +37,7 @@ pub struct TcpInitiator {
     events: Events,
     wires: BTreeMap<LinkId, Wire>,
     class: QosClass,
-    /// Of the newest connection.
+    /// The director and rail of the newest connection.
     path: Option<Path>,
     fallback: Fallback,
 }

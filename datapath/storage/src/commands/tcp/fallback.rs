@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use twinrail_datapath::Nanos;
 use twinrail_proto::domain::{DirectorId, Rail};
 
-/// For this long, a failure counts against its path. A connection that has begun without RDMA stays without it.
+/// How long a failure counts against its path. A connection that has begun without RDMA stays without it.
 const REMEMBERED_FOR: Nanos = 60_000_000_000;
 
 pub type Path = (DirectorId, Rail);

@@ -22,7 +22,7 @@ pub struct Wire {
     /// What moves the data, on an RDMA rail.
     transfer: Option<Transfer>,
     may_lend: bool,
-    /// A director without RDMA says so once.
+    /// A director without RDMA declines the handshake only once.
     may_decline: bool,
     connecting: bool,
     /// None: the handshake is over, or there is none.
