@@ -1,5 +1,7 @@
-//! The agents of many servers in one process. Each is the product's agent, with its own thread in place of a main
-//! thread; only its network devices are in memory.
+//! The agents of many servers in one process. Each is the product's agent; only its network devices are in memory.
+//!
+//! Each agent has its own thread and runtime. The kernel shares the CPU equally among threads, so the few workers of a
+//! shared runtime would get almost none beside a thousand datapath threads, and their connections would time out.
 
 use std::path::{Path, PathBuf};
 use std::sync::mpsc;
@@ -45,15 +47,15 @@ pub fn run(options: &AgentsOptions) -> Result<()> {
     let text = std::fs::read_to_string(&options.config).context("could not read the configuration")?;
     let common: toml::Table = text.parse().context("the configuration is not TOML")?;
     raise_descriptor_limit()?;
-    let runtime =
-        tokio::runtime::Builder::new_multi_thread().enable_all().build().context("could not start a runtime")?;
+    let runtime = new_runtime()?;
     let _entered = runtime.enter();
     let log = config(&common, &options.folder, 0)?.telemetry;
     let _telemetry = telemetry::start(&log, "twinrail-servers", network::MACHINE)?;
     let (sender, ended) = mpsc::channel();
     for server in options.first..options.first + options.servers {
-        let (config, runtime, sender) =
-            (config(&common, &options.folder, server)?, runtime.handle().clone(), sender.clone());
+        let config = config(&common, &options.folder, server)?;
+        let runtime = new_runtime()?;
+        let sender = sender.clone();
         let work = move || {
             let devices = Box::new(MemoryEdges::default());
             // Nobody hears it when another one has ended before.
@@ -69,6 +71,10 @@ pub fn run(options: &AgentsOptions) -> Result<()> {
         }
     }
     Ok(())
+}
+
+fn new_runtime() -> Result<tokio::runtime::Runtime> {
+    tokio::runtime::Builder::new_current_thread().enable_all().build().context("could not start a runtime")
 }
 
 fn config(common: &toml::Table, folder: &Path, server: usize) -> Result<ServerConfig> {

@@ -24,6 +24,10 @@ const TEMPLATE: &str = "full";
 /// The agents' state: on a disk of theirs, since a thousand real machines have a disk each.
 const STATE_BYTES: u64 = 1 << 30;
 const LOOK_AGAIN: Duration = Duration::from_millis(500);
+/// The pause between two requests is at least this many times as long as a request. Listing 16,000 adapters without a
+/// pause would take the CPU from the agents that the trial waits for.
+const PAUSE_FACTOR: u32 = 10;
+const LONGEST_PAUSE: Duration = Duration::from_secs(5);
 
 /// How large, and how fast.
 #[derive(Clone, Copy, Debug, Args)]
@@ -215,6 +219,7 @@ impl Trial<'_> {
     ) -> Result<()> {
         let end = Instant::now() + self.size.patience();
         loop {
+            let asked = Instant::now();
             let answer = any_director(lab)?.run(async |channel| ask(channel).await);
             if matches!(answer, Ok(true)) {
                 return Ok(());
@@ -224,7 +229,7 @@ impl Trial<'_> {
                 "timed out after {:?} waiting for {what}; last response: {answer:?}",
                 self.size.patience()
             );
-            std::thread::sleep(LOOK_AGAIN);
+            std::thread::sleep((asked.elapsed() * PAUSE_FACTOR).clamp(LOOK_AGAIN, LONGEST_PAUSE));
         }
     }
 
