@@ -190,7 +190,8 @@ impl Prober {
         cell.accepts_udp_super_frames.store(hello.udp_super_frames, Relaxed);
         cell.stands_by.store(hello.forwards.is_some(), Relaxed);
         cell.has_fixed_beacons.store(!hello.paced_beacons, Relaxed);
-        cell.beacon_interval.store(if hello.paced_beacons { beacon_interval(interval) } else { 0 }, Relaxed);
+        let beacons_every = if hello.paced_beacons { beacon_interval(self.tempo.expected_of(interval)) } else { 0 };
+        cell.beacon_interval.store(beacons_every, Relaxed);
         self.peers[peer as usize].overdue_after[rail.index()] =
             (hello.forwards == Some(true)).then(|| self.tempo.overdue_after(interval));
         cell.grant_kbps.store(hello.grant_kbps.unwrap_or(0), Relaxed);

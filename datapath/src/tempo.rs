@@ -14,6 +14,8 @@ const LONGEST_POLL_INTERVAL: Nanos = 250_000_000;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Tempo {
     pub hello_interval: Duration,
+    /// While the timing changes: the longest interval that a peer may use or switch to. Silence is judged by it.
+    pub longest_hello_interval: Duration,
     /// A path is down when so many hellos in a row are missing.
     pub missed_hellos: u32,
     /// A director's thread that was away for longer may have been replaced meanwhile. More than a hello interval, which is how long
@@ -24,7 +26,7 @@ pub struct Tempo {
 impl Default for Tempo {
     fn default() -> Self {
         let ms = Duration::from_millis;
-        Self { hello_interval: ms(10), missed_hellos: 3, longest_pause: ms(60) }
+        Self { hello_interval: ms(10), longest_hello_interval: Duration::ZERO, missed_hellos: 3, longest_pause: ms(60) }
     }
 }
 
@@ -32,6 +34,7 @@ impl Default for Tempo {
 #[derive(Debug)]
 pub(crate) struct SharedTempo {
     hello_interval: AtomicU64,
+    longest_hello_interval: AtomicU64,
     missed_hellos: AtomicU32,
     longest_pause: AtomicU64,
 }
@@ -41,6 +44,7 @@ impl SharedTempo {
         let nanos = |it: Duration| AtomicU64::new(it.as_nanos() as Nanos);
         Self {
             hello_interval: nanos(tempo.hello_interval),
+            longest_hello_interval: nanos(tempo.longest_hello_interval),
             missed_hellos: AtomicU32::new(tempo.missed_hellos),
             longest_pause: nanos(tempo.longest_pause),
         }
@@ -48,6 +52,7 @@ impl SharedTempo {
 
     pub fn set(&self, tempo: Tempo) {
         self.hello_interval.store(tempo.hello_interval.as_nanos() as Nanos, Ordering::Relaxed);
+        self.longest_hello_interval.store(tempo.longest_hello_interval.as_nanos() as Nanos, Ordering::Relaxed);
         self.missed_hellos.store(tempo.missed_hellos, Ordering::Relaxed);
         self.longest_pause.store(tempo.longest_pause.as_nanos() as Nanos, Ordering::Relaxed);
     }
@@ -76,7 +81,31 @@ impl SharedTempo {
         self.interval_with(peer_interval) * 7 / 4
     }
 
+    /// The interval to expect of a peer that has announced `peer_interval`. At the end of a change, a peer slows down
+    /// before its next hello can announce that.
+    pub fn expected_of(&self, peer_interval: Nanos) -> Nanos {
+        peer_interval.min(RAREST_HELLO).max(self.longest_hello_interval.load(Ordering::Relaxed))
+    }
+
     fn interval_with(&self, peer_interval: Nanos) -> Nanos {
-        self.hello_interval().max(peer_interval.min(RAREST_HELLO))
+        self.hello_interval().max(self.expected_of(peer_interval))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const MS: Nanos = 1_000_000;
+
+    #[test]
+    fn during_a_change_hellos_use_the_shorter_interval_and_timeouts_the_longer() {
+        let tempo = SharedTempo::new(Tempo::default());
+        assert_eq!(tempo.patience(10 * MS), 30 * MS);
+        tempo.set(Tempo { longest_hello_interval: Duration::from_millis(100), ..Tempo::default() });
+        assert_eq!(tempo.hello_interval(), 10 * MS);
+        assert_eq!(tempo.patience(10 * MS), 300 * MS);
+        assert_eq!(tempo.overdue_after(10 * MS), 175 * MS);
+        assert_eq!(tempo.expected_of(10 * MS), 100 * MS);
     }
 }

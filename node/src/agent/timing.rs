@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use twinrail_datapath::ServerDatapath;
+use twinrail_datapath::{ServerDatapath, Tempo};
 use twinrail_failover::timing::InForce;
 use twinrail_proto::domain::Timing;
 
@@ -14,14 +14,14 @@ pub struct AgentTiming {
     in_force: InForce,
     /// As directors said last.
     cluster: Option<Timing>,
-    kept: Timing,
+    kept: Tempo,
 }
 
 impl AgentTiming {
     /// The datapath is started with what the file says.
     pub fn new(file: TimingSettings) -> Self {
         let timing = file.values();
-        Self { file, in_force: InForce::new(timing), cluster: None, kept: timing }
+        Self { file, in_force: InForce::new(timing), cluster: None, kept: tempo(&timing, &timing) }
     }
 
     pub fn follow(&mut self, cluster: Timing, datapath: &ServerDatapath) {
@@ -36,9 +36,10 @@ impl AgentTiming {
 
     /// Call it now and then: what was before holds for a while.
     pub fn keep(&mut self, datapath: &ServerDatapath) {
-        let now = self.in_force.own(clock::now());
-        if std::mem::replace(&mut self.kept, now) != now {
-            datapath.set_tempo(tempo(&now));
+        let now = clock::now();
+        let current = tempo(&self.in_force.own(now), &self.in_force.of_others(now));
+        if std::mem::replace(&mut self.kept, current) != current {
+            datapath.set_tempo(current);
         }
     }
 

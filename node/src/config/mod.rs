@@ -227,15 +227,16 @@ pub fn rails_config(
     datapath: DatapathSetting,
     timing: &Timing,
 ) -> RailsConfig {
-    RailsConfig { kinds, datapath: datapath.into(), tempo: tempo(timing), ..RailsConfig::new(cluster, addresses) }
+    RailsConfig { kinds, datapath: datapath.into(), tempo: tempo(timing, timing), ..RailsConfig::new(cluster, addresses) }
 }
 
-/// The datapath's hello interval and failure-detection limits.
-pub fn tempo(timing: &Timing) -> Tempo {
+/// The datapath's hello interval and failure-detection limits. The two timings differ while a change takes effect.
+pub fn tempo(own: &Timing, of_others: &Timing) -> Tempo {
     Tempo {
-        hello_interval: timing.hello_interval(),
-        missed_hellos: timing.missed_hellos,
-        longest_pause: timing.longest_pause(),
+        hello_interval: own.hello_interval(),
+        longest_hello_interval: of_others.hello_interval(),
+        missed_hellos: own.missed_hellos,
+        longest_pause: own.longest_pause(),
     }
 }
 

@@ -18,7 +18,7 @@ impl Core {
     }
 
     pub fn use_timing(&self, own: Timing, of_others: Timing) {
-        self.frames.set_tempo(tempo(&own));
+        self.frames.set_tempo(tempo(&own, &of_others));
         self.vhbas.shared.set_longest_pause(own.longest_pause());
         self.vhbas.set_others_lease(of_others.lease());
     }
