@@ -24,11 +24,15 @@ fn without_an_rdma_device_disks_use_tcp_and_say_so() -> Result<()> {
     };
     let layout =
         Layout { director_extra: extra.clone(), server_extra: extra, verbs: Vec::new(), ..Layout::one_director(1) };
-    Storage::deployed(layout, None, &[(1, 16)])?.check(|storage| reports_the_fallback(&storage.cli()?))
+    Storage::deployed(layout, None, &[(1, 16)])?.check(|storage| {
+        let cli = storage.cli()?;
+        cli.wait_until("problem list", WITHIN, |problems| problems.to_string().contains("RDMA cannot be opened"))?;
+        reports_the_fallback(&cli)
+    })
 }
 
 fn reports_the_fallback(cli: &Cli) -> Result<()> {
-    cli.wait_until("problem list", WITHIN, |problems| problems.to_string().contains("REASON_RDMA_FAILED")).map(drop)
+    cli.wait_until("problem list", WITHIN, |problems| problems.to_string().contains("because RDMA to director")).map(drop)
 }
 
 #[test]

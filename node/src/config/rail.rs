@@ -27,7 +27,7 @@ impl From<DatapathSetting> for DatapathChoice {
 
 /// The kind of the rails: `rail = "verbs"` for both rails, or `rail = { a = "verbs", b = "udp" }`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
-#[serde(from = "WrittenRail")]
+#[serde(try_from = "toml::Value")]
 pub struct RailChoice {
     pub a: Transport,
     pub b: Transport,
@@ -57,28 +57,24 @@ impl Transport {
 }
 
 #[derive(Deserialize)]
-#[serde(
-    untagged,
-    expecting = "\"udp\", \"rdma-disks\", \"verbs\", or { a = …, b = … } with one of these for each rail"
-)]
-enum WrittenRail {
-    Both(Transport),
-    Each(EachRail),
-}
-
-#[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct EachRail {
     a: Transport,
     b: Transport,
 }
 
-impl From<WrittenRail> for RailChoice {
-    fn from(written: WrittenRail) -> Self {
-        match written {
-            WrittenRail::Both(both) => Self { a: both, b: both },
-            WrittenRail::Each(EachRail { a, b }) => Self { a, b },
-        }
+impl TryFrom<toml::Value> for RailChoice {
+    type Error = String;
+
+    fn try_from(written: toml::Value) -> Result<Self, String> {
+        let choice = match &written {
+            toml::Value::String(_) => written.clone().try_into().map(|both| Self { a: both, b: both }),
+            _ => written.clone().try_into().map(|EachRail { a, b }| Self { a, b }),
+        };
+        choice.map_err(|_| {
+            let expected = r#""udp", "rdma-disks", "verbs", or { a = …, b = … } with one of these for each rail"#;
+            format!("invalid value {written}, expected {expected}")
+        })
     }
 }
 
@@ -217,7 +213,7 @@ mod tests {
     #[test]
     fn what_cannot_be_or_changes_nothing_is_refused_by_name() {
         let table = [
-            ("rail = 'tcp'", "\"udp\", \"rdma-disks\", \"verbs\", or"),
+            ("rail = 'tcp'", "invalid value \"tcp\", expected \"udp\", \"rdma-disks\", \"verbs\", or"),
             ("rail = { a = 'verbs' }", "\"udp\", \"rdma-disks\", \"verbs\", or"),
             ("[verbs.a]\nport = 1", "verbs.a: rail a does not use verbs"),
             ("rail = 'verbs'\n[verbs.c]", "unknown field `c`"),

@@ -12,9 +12,11 @@ use twinrail_proto::grpc::convert::resource_name;
 use twinrail_proto::grpc::internal::v1::{NetworkReport, network_report::Port};
 use twinrail_proto::grpc::v1::{Problem, Reason};
 use twinrail_raft_store::state::State;
+use twinrail_storage::commands::rdma::DataPorts;
 
 use super::core::{Core, SharedCore};
 use super::placement::vlan_probes::{deployed_vnics, probe_vlans};
+use crate::config::rail_kinds;
 use crate::datapath_kind::write_datapath_kind;
 use crate::problems::Problems;
 use crate::qos_status::{is_fault, write_problem};
@@ -39,11 +41,17 @@ async fn check_rails_and_ports(core: SharedCore, datapath: Weak<DirectorDatapath
     loop {
         let directors = core.members.all().iter().map(|(name, it)| (name.clone(), it.rails)).collect();
         let (datapath, name) = (datapath.clone(), core.own.clone());
+        let kinds = rail_kinds(core.config.rail, &core.config.verbs);
         // These calls wait while another program reconfigures the network.
         let check = move || {
             let ports = datapath.upgrade().map(|it| it.ports()).unwrap_or_default();
             let ports = ports.into_iter().map(|it| write_port(&name, it)).collect();
-            (ways::check(own, &directors), ports, RailSpeeds::read(own))
+            let mut rails = ways::check(own, &directors);
+            for (rail, error) in DataPorts::faults(own, &kinds) {
+                let text = format!("rail {rail}: disk data use TCP, because RDMA cannot be opened: {error}");
+                rails.push(problem(Reason::RdmaFailed, text));
+            }
+            (rails, ports, RailSpeeds::read(own))
         };
         let Ok((mut rails, ports, newest)) = tokio::task::spawn_blocking(check).await else { return };
         rails.extend(core.links.paths().borrow().mtu_problems());

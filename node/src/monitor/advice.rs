@@ -35,7 +35,7 @@ fn template(reason: Reason) -> Option<&'static str> {
         AgentNotAttached => "Run `twinrail server status` on NAME, and read the agent's log.",
         SanSessionFailed => "Check that the array is running, and compare its settings with `twinrail san show NAME`.",
         SanPortWarning => "Follow the advice in the text, and see docs/how-to/fibre-channel.md.",
-        RdmaFailed => "Repair RDMA between NAME and the director, then run `twinrail vhba move PROFILE/VHBA`.",
+        RdmaFailed => "Repair RDMA on NAME or on the way to it, then run `twinrail vhba move PROFILE/VHBA`.",
         LunDiscoveryFailed | LunMissing | LunUnusable => {
             "Check the LUN and its mapping on the array, then run `twinrail vhba rescan PROFILE/VHBA`."
         }

@@ -51,7 +51,7 @@ impl Timing {
     /// The first value that cannot be, and why.
     pub fn check(&self) -> Result<(), (&'static str, &'static str)> {
         if !(1..=1000).contains(&self.hello_interval_ms) {
-            return Err(("hello_interval_ms", "must be 1 to 1000"));
+            return Err(("hello_interval_ms", "must be 1 to 1000 ms"));
         }
         if !(2..=100).contains(&self.missed_hellos) {
             return Err(("missed_hellos", "must be 2 to 100"));

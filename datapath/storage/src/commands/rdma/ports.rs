@@ -44,6 +44,15 @@ impl DataPorts {
         Ok(Self { of: [open(Rail::A)?, open(Rail::B)?] })
     }
 
+    /// The `rdma-disks` rails whose RDMA port cannot be opened now, each with the cause.
+    pub fn faults(own: RailAddresses, kinds: &[RailKind; 2]) -> Vec<(Rail, io::Error)> {
+        let fault = |rail: Rail| match &kinds[rail.index()] {
+            RailKind::RdmaDisks(config) => Some((rail, LocalPort::find(own.on(rail), config).err()?)),
+            RailKind::Udp | RailKind::Verbs(_) => None,
+        };
+        Rail::ALL.into_iter().filter_map(fault).collect()
+    }
+
     /// This end of a new connection on a rail; None: its data go by the stream. `asks`: the connection was made by this end.
     pub(in crate::commands) fn transfer(&self, rail: Rail, asks: bool) -> io::Result<Option<Transfer>> {
         self.of[rail.index()].as_ref().map(|it| Transfer::new(&it.current()?, asks, it.is_optional)).transpose()

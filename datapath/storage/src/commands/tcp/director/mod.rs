@@ -327,7 +327,7 @@ impl TcpTargets {
         let transfer = match self.data.transfer(rail, false) {
             // The connection then declines the server's RDMA handshake.
             Err(error) if self.data.is_optional(rail) => {
-                tracing::warn!(%from, %rail, %error, "cannot use RDMA for a vHBA connection");
+                tracing::debug!(%from, %rail, %error, "cannot use RDMA for a vHBA connection");
                 Ok(None)
             }
             result => result,
