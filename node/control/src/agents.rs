@@ -13,7 +13,7 @@ pub type ServerPath = (Name, Rail, bool);
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum AgentEvent {
     Attached,
-    /// All paths of the server. An agent repeats them every second.
+    /// All paths of the server. An agent repeats them every one to five seconds.
     Paths(Vec<ServerPath>),
     /// The server has removed the devices of a profile, as this revision of the profile demands.
     Released {

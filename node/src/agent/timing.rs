@@ -9,6 +9,10 @@ use twinrail_proto::domain::Timing;
 use crate::clock;
 use crate::config::{TimingSettings, tempo};
 
+/// The limits of [`AgentTiming::refresh_interval`].
+pub const SHORTEST_REFRESH: Duration = Duration::from_secs(1);
+const LONGEST_REFRESH: Duration = Duration::from_secs(5);
+
 pub struct AgentTiming {
     file: TimingSettings,
     in_force: InForce,
@@ -41,6 +45,12 @@ impl AgentTiming {
         if std::mem::replace(&mut self.kept, current) != current {
             datapath.set_tempo(current);
         }
+    }
+
+    /// The interval at which the agent checks its devices, and repeats its paths to the directors. Long hello intervals
+    /// are chosen for clusters with many servers, whose directors receive all those reports.
+    pub fn refresh_interval(&self) -> Duration {
+        (self.kept.hello_interval * 5).clamp(SHORTEST_REFRESH, LONGEST_REFRESH)
     }
 
     /// The longest lease that a director may be using.

@@ -8,7 +8,6 @@ mod vhbas;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::time::Duration;
 
 use futures::future::LocalBoxFuture;
 use tokio::sync::{Notify, mpsc, watch};
@@ -38,7 +37,7 @@ use super::nics;
 use super::state_dir::{LINGERS, StateError, lock, machine_id};
 use super::status;
 use super::table::server_table;
-use super::timing::AgentTiming;
+use super::timing::{AgentTiming, SHORTEST_REFRESH};
 use super::vhba::{Assigned, Common};
 use super::vms::{self, Arrivals};
 use crate::config::{DatapathSetting, ServerConfig, VmUser, rail_kinds, rails_config};
@@ -53,8 +52,6 @@ use crate::{clock, systemd};
 const HEARD: usize = 64;
 /// News of the datapath's threads; more of them say nothing new.
 const DATAPATH_NEWS: usize = 1024;
-/// How often the paths are looked at beside the times when something changed.
-const REFRESH_PATHS: Duration = Duration::from_secs(1);
 /// Released profiles that are repeated to directors; older ones have been completed without.
 const MAX_RELEASED: usize = 256;
 
@@ -145,7 +142,7 @@ async fn run_until_told(
     )?;
     runner.publish();
     tracing::info!(server = %config.name, cluster = %config.cluster, "running");
-    let mut refresh = clock::every(REFRESH_PATHS);
+    let mut refresh = clock::every(SHORTEST_REFRESH);
     let mut watch_guests = clock::every(vms::WATCH_EVERY);
     let mut look_at_ways = clock::every(ways::LOOK_EVERY);
     let applications = runner.applications.shared.clone();
@@ -185,6 +182,7 @@ async fn run_until_told(
             _ = refresh.tick() => {
                 runner.look_at_paths();
                 runner.timing.keep(&runner.datapath);
+                refresh.reset_after(runner.timing.refresh_interval());
                 runner.change_consents(|consents| consents.tick(clock::now()));
                 runner.disabled = nics::disabled(&runner.devices);
                 runner.look_at_datapaths();
