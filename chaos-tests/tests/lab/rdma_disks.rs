@@ -32,7 +32,8 @@ fn without_an_rdma_device_disks_use_tcp_and_say_so() -> Result<()> {
 }
 
 fn reports_the_fallback(cli: &Cli) -> Result<()> {
-    cli.wait_until("problem list", WITHIN, |problems| problems.to_string().contains("because RDMA to director")).map(drop)
+    cli.wait_until("problem list", WITHIN, |problems| problems.to_string().contains("because RDMA to director"))
+        .map(drop)
 }
 
 #[test]

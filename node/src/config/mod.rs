@@ -227,7 +227,12 @@ pub fn rails_config(
     datapath: DatapathSetting,
     timing: &Timing,
 ) -> RailsConfig {
-    RailsConfig { kinds, datapath: datapath.into(), tempo: tempo(timing, timing), ..RailsConfig::new(cluster, addresses) }
+    RailsConfig {
+        kinds,
+        datapath: datapath.into(),
+        tempo: tempo(timing, timing),
+        ..RailsConfig::new(cluster, addresses)
+    }
 }
 
 /// The datapath's hello interval and failure-detection limits. The two timings differ while a change takes effect.
