@@ -98,7 +98,8 @@ pub use server::{Carried, ServerAdapter, ServerDatapath, ServerTable};
 pub use tempo::Tempo;
 pub use twinrail_datapath_sys::{
     InterfaceAddress, LinkTraffic, WatchdogDevice, begin_connection, device_of_address, interface_addresses,
-    interface_index, link_speed, link_traffic, mark_control_stream, monotonic_ns, mtu_of_address, remove_moved_links,
+    interface_index, link_speed, link_traffic, load_kernel, mark_control_stream, monotonic_ns, mtu_of_address,
+    remove_moved_links,
 };
 pub use waiter::{Bell, Waiter};
 pub use way::{Detour, detour};

@@ -5,6 +5,7 @@
 
 pub mod agent;
 pub mod api;
+pub mod boot;
 pub mod clock;
 pub mod cni;
 pub mod config;
@@ -22,7 +23,7 @@ mod qos_status;
 mod rail_speed;
 mod reason;
 pub mod stop;
-mod systemd;
+pub mod systemd;
 pub mod telemetry;
 mod ways;
 

@@ -6,10 +6,11 @@ use std::process::ExitCode;
 use clap::error::{ContextKind, ContextValue};
 use clap::{Args, CommandFactory, FromArgMatches, Parser, Subcommand};
 use futures::future::LocalBoxFuture;
+use rustix::mm::{MlockAllFlags, mlockall};
 use rustix::process::{Resource, Rlimit, configure_io_flusher_behavior, getrlimit, setrlimit};
 use twinrail::config::{DirectorConfig, ServerConfig};
 use twinrail::director::Consent;
-use twinrail::{agent, cni, config, diagnose, director, join, telemetry};
+use twinrail::{agent, boot, cni, config, diagnose, director, join, systemd, telemetry};
 use twinrail_cli as cli;
 use twinrail_datapath::{KernelError, Priority, Role, remove_remnants};
 use twinrail_raft_store::store::disk::damage_behind_panic;
@@ -47,6 +48,9 @@ enum Command {
     Client(cli::Client),
     #[command(flatten)]
     Diagnose(diagnose::Diagnose),
+    /// Run a step of a diskless server's boot. The scripts of the boot image call this.
+    #[command(hide = true, subcommand)]
+    Boot(boot::Step),
     /// Write the manual pages, for packages.
     #[command(hide = true)]
     ManPages {
@@ -148,6 +152,7 @@ fn main() -> ExitCode {
         Command::Director(DirectorArguments { config: Some(config), .. }) => exit_code(run_director(&config)),
         Command::Server(ServerArguments { config: Some(config), .. }) => exit_code(run_server(&config, agent::run)),
         Command::Diagnose(command) => command.run(&options).unwrap_or_else(|error| exit_code(Err(error.into()))),
+        Command::Boot(step) => exit_code(run_boot_step(step)),
         Command::ManPages { directory } => exit_code(write_man_pages(&directory)),
         Command::Director(DirectorArguments { command: Some(DirectorVerb::Init(arguments)), .. }) => {
             exit_code(get_keys(&options, join::init_director(arguments)))
@@ -319,6 +324,10 @@ fn get_keys(
     Ok(())
 }
 
+fn run_boot_step(step: boot::Step) -> anyhow::Result<()> {
+    tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(boot::run(step))
+}
+
 /// Runs the agent or the device daemon.
 fn run_server(
     path: &Path,
@@ -326,6 +335,10 @@ fn run_server(
 ) -> anyhow::Result<()> {
     let text = config::read(path)?;
     let config = config::parse_server(path, &text)?;
+    if systemd::serves_root_disk() {
+        // Pages that were swapped out to the root disk could never be read back.
+        mlockall(MlockAllFlags::CURRENT | MlockAllFlags::FUTURE | MlockAllFlags::ONFAULT)?;
+    }
     // Set before the runtime starts, so that its threads inherit the flag.
     let flushes = configure_io_flusher_behavior(true);
     runtime()?.block_on(async {

@@ -17,6 +17,17 @@ pub fn is_supervised() -> bool {
     std::env::var_os("NOTIFY_SOCKET").is_some()
 }
 
+/// Whether this process serves the root disk. systemd does not kill such a process at shutdown, and recognises it by the
+/// `@` in front of its name (systemd's `ROOT_STORAGE_DAEMONS.md`).
+pub fn serves_root_disk() -> bool {
+    std::env::args_os().next().is_some_and(|name| name.as_encoded_bytes().starts_with(b"@"))
+}
+
+/// The name for a child process that must last as long as this process.
+pub fn lasting_name(name: &str) -> String {
+    if serves_root_disk() { format!("@{name}") } else { name.to_owned() }
+}
+
 pub fn ready() {
     notify("READY=1\nSTATUS=running");
 }

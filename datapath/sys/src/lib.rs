@@ -2,7 +2,7 @@
 //!
 //! | area | modules |
 //! |---|---|
-//! | time and scheduling | `clock`, `timer`, `event`, `epoll`, `poll`, `thread`, `watchdog` |
+//! | time and scheduling | `clock`, `timer`, `event`, `epoll`, `poll`, `thread`, `watchdog`, `kexec` |
 //! | sockets | `socket`, `udp`, `tcp`, `packet`, `batch` (sendmmsg and recvmmsg) |
 //! | network devices | `tap`, `interface`, `ethtool` |
 //! | netlink | `netlink`, `link`, `link_events`, `link_traffic`, `virtual_link`, `moved_link` |
@@ -28,6 +28,7 @@ mod fc_service;
 mod hole;
 pub mod htb;
 mod interface;
+mod kexec;
 mod link;
 mod link_events;
 mod link_traffic;
@@ -68,6 +69,7 @@ pub use interface::{
     InterfaceFlags, device_of_address, interface_flags, interface_index, interface_name, interfaces, mtu_of_address,
     mtu_of_device,
 };
+pub use kexec::load_kernel;
 pub use link::{LinkSettings, configure_link};
 pub use link_events::{LinkEvent, LinkEvents};
 pub use link_traffic::{LinkTraffic, link_traffic};

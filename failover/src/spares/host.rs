@@ -16,6 +16,12 @@ pub struct Offer {
     pub own_devices: BTreeSet<Name>,
 }
 
+impl Offer {
+    pub fn is_diskless(&self) -> bool {
+        self.applications.values().any(|application| application.boots)
+    }
+}
+
 /// An application in a server's configuration.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Defined {
@@ -25,6 +31,8 @@ pub struct Defined {
     pub defect: Option<String>,
     /// The user who owns its data.
     pub uid: Option<u32>,
+    /// It is the operating system that a diskless server boots.
+    pub boots: bool,
 }
 
 impl Defined {
@@ -47,6 +55,8 @@ pub(super) enum Misfit<'a> {
     Occupied(&'a Name),
     #[error("lacks the label {0}={1}")]
     Label(&'a str, &'a str),
+    #[error("is diskless, so it takes only a profile with a boot LUN and the service `os`")]
+    Diskless,
     #[error("does not define the application {0}")]
     UnknownApplication(&'a Name),
     #[error("already runs the application {0} for profile {1}")]
@@ -87,6 +97,9 @@ impl<'a> Host<'a> {
             return Err(Misfit::SameServer);
         }
         let offer = self.offer.ok_or(Misfit::Offline)?;
+        if offer.is_diskless() && !profile.boots() {
+            return Err(Misfit::Diskless);
+        }
         if let Some(service) = &profile.application.service {
             let defined = offer.applications.get(service).ok_or(Misfit::UnknownApplication(service))?;
             if let Some(obstacle) = defined.obstacle(profile.service_uid()) {

@@ -37,6 +37,8 @@ const EXAMPLES: &[(&str, &str)] = &[
     ("server update", "s3 --label rack=r1"),
     ("server evacuate", "s1 --dry-run"),
     ("server evacuate", "s1 --to s4"),
+    ("server build-image", "/srv/tftp/twinrail.efi --append console=ttyS0"),
+    ("server approve", "s5 --key 6f1d90b2c85d7c2f0e8b1a4c639e473a"),
     ("server join", "--token-file s1.token"),
     ("server join", "--token-file s1.token --no-start"),
     ("server wait", "--timeout 2m"),

@@ -44,6 +44,11 @@ impl Fingerprint {
         first_certificate(text).map(|it| Self::of(&it))
     }
 
+    pub fn from_hex(text: &str) -> Option<Self> {
+        let bytes = (0..text.len()).step_by(2).map(|at| u8::from_str_radix(text.get(at..at + 2)?, 16).ok());
+        bytes.collect::<Option<Vec<u8>>>()?.try_into().ok().map(Self)
+    }
+
     /// Whether the directory has the certificate of a different CA.
     pub fn conflicts_with(self, folder: &Path) -> bool {
         let present = files::read(folder, files::CA_CERTIFICATE, |text| Ok(all_certificates(text))).unwrap_or_default();

@@ -21,7 +21,11 @@ impl PrivateKey {
         Ok(Self(KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256)?))
     }
 
-    pub(crate) fn from_pem(text: &str) -> Result<Self, SecurityError> {
+    pub fn to_pem(&self) -> String {
+        self.0.serialize_pem()
+    }
+
+    pub fn from_pem(text: &str) -> Result<Self, SecurityError> {
         let der = PrivatePkcs8KeyDer::from_pem_slice(text.as_bytes()).map_err(|_| SecurityError::NoKey)?;
         KeyPair::from_pkcs8_der_and_sign_algo(&der, &PKCS_ECDSA_P256_SHA256).map(Self).map_err(|_| SecurityError::NoKey)
     }
@@ -65,7 +69,7 @@ impl Credentials {
         let created = Self::new(folder, read_authorities(authority)?, key, certificate)?;
         files::write(folder, files::CA_CERTIFICATE, authority.as_bytes())?;
         created.save()?;
-        files::write(folder, files::KEY, created.key.0.serialize_pem().as_bytes())?;
+        files::write(folder, files::KEY, created.key.to_pem().as_bytes())?;
         Ok(created)
     }
 

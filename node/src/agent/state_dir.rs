@@ -60,6 +60,11 @@ pub fn machine_id(folder: &Path) -> Result<String, StateError> {
     }
 }
 
+/// For a machine that keeps its identity elsewhere.
+pub fn set_machine_id(folder: &Path, id: uuid::Uuid) -> Result<(), FileError> {
+    replace(folder, MACHINE_ID, id.to_string().as_bytes())
+}
+
 /// The machine ID, if an agent has run with this directory.
 pub fn known_machine_id(folder: &Path) -> Option<String> {
     Some(std::fs::read_to_string(folder.join(MACHINE_ID)).ok()?.trim().to_owned())

@@ -29,6 +29,7 @@
 //! * A call ends with our response shortly before the caller's deadline, not with a bare timeout.
 
 mod adapter;
+mod approval;
 mod audit_text;
 mod bandwidth;
 mod ca_rotation;

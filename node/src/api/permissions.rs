@@ -58,9 +58,10 @@ const TABLE: &[(&str, &str, Need)] = &[
     ("twinrail.v1.SanService", "ListSans GetSan", READ),
     // ListTargets makes a director call any portal.
     ("twinrail.v1.SanService", "CreateSan UpdateSan RenameSan DeleteSan ListTargets", STORAGE),
-    ("twinrail.v1.ServerService", "ListServers GetServer", READ),
+    ("twinrail.v1.ServerService", "ListServers GetServer ListWaitingMachines GetBootSettings", READ),
     ("twinrail.v1.ServerService", "CreateServer UpdateServer ForgetMachine RenameServer DeleteServer", SERVERS),
     ("twinrail.v1.ServerService", "EvacuateServer ConfirmServerOff", SERVERS),
+    ("twinrail.v1.ServerService", "ApproveMachine", Need::Proved(&[ServerAdmin, ClusterAdmin])),
     ("twinrail.v1.TaskService", "ListTasks GetTask", READ),
     ("twinrail.v1.TaskService", "DismissTask", SERVERS),
     ("twinrail.v1.TemplateService", "ListTemplates GetTemplate", READ),

@@ -44,6 +44,9 @@ pub struct ServerConfig {
     pub mount_timeout_s: Option<u64>,
     /// The watchdog device that resets the server if the agent fails to stop a protected service.
     pub watchdog: Option<PathBuf>,
+    /// Set by the boot image: the agent runs from memory, and its application `os` boots a profile's LUN.
+    #[serde(default)]
+    pub diskless: bool,
     #[serde(default)]
     pub vm_user: VmUser,
     #[serde(default)]

@@ -11,4 +11,5 @@ mod unit;
 pub use director::{DirectorJoin, create_ca, join_director};
 pub use new_director::{DirectorInit, init_director};
 pub use redeem::JoinError;
+pub(crate) use redeem::connect;
 pub use server::{ServerJoin, join_server};

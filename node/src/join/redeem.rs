@@ -149,7 +149,7 @@ impl Given {
     }
 }
 
-async fn connect(address: SocketAddr, connector: Connector) -> (SocketAddr, Result<Channel, String>) {
+pub(crate) async fn connect(address: SocketAddr, connector: Connector) -> (SocketAddr, Result<Channel, String>) {
     let endpoint = Endpoint::from_shared(format!("http://{address}")).expect("a socket address makes a URI");
     let channel =
         endpoint.connect_timeout(CONNECTS_WITHIN).timeout(ANSWERS_WITHIN).connect_with_connector(connector).await;

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use twinrail_failover::spares::LONG_GRACE;
 use twinrail_proto::domain::{Binding, BindingPhase, Goal, MoveState, Name, Profile, ResourceKind, Revision, Task};
 use twinrail_proto::grpc::convert::write_move_problem;
 use twinrail_proto::grpc::v1::{Reason, TaskAction};
@@ -94,9 +95,11 @@ pub fn of_profile(goal: &Goal, profile: &Profile, report: Option<&ProfileReport>
     let obstacle = obstacle(profile, binding, report);
     // A move with a record ends with that record.
     let is_recorded = profile.unfinished_move().is_some();
+    // A diskless server is silent while it starts the profile's kernel.
+    let timeout = if profile.boots() { LONG_GRACE } else { ARRIVAL_TIMEOUT };
     match (activity, obstacle) {
         (None, _) if !is_recorded => Progress::Succeeded,
-        (_, Some(cause)) if !is_recorded && (report.is_some_and(has_failed) || waited >= ARRIVAL_TIMEOUT) => {
+        (_, Some(cause)) if !is_recorded && (report.is_some_and(has_failed) || waited >= timeout) => {
             Progress::Failed(cause)
         }
         (activity, obstacle) => Progress::Unfinished(activity.unwrap_or("finishing".to_owned()), obstacle),

@@ -3,8 +3,8 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use super::{
-    AdapterId, AllowedMacs, Application, Claims, Description, Epoch, HostAddress, IpRoute, LunChoice, MacAddress, Mtu,
-    Name, ProfileMove, Restrictions, Revision, ServiceState, VlanMode, Wwn,
+    AdapterId, AllowedMacs, Application, Claims, Description, Epoch, HostAddress, IpRoute, LunChoice, LunNumber,
+    MacAddress, Mtu, Name, OS_SERVICE, ProfileMove, Restrictions, Revision, ServiceState, VlanMode, Wwn,
 };
 
 /// Where a vNIC's MAC comes from.
@@ -301,6 +301,16 @@ impl Profile {
     /// Whether its server has addresses, mounts or a service to set up.
     pub fn has_application(&self) -> bool {
         self.application.needs_stop() || self.vnics.values().any(|it| !it.addresses.is_empty())
+    }
+
+    /// Whether its service is the operating system on its boot LUN.
+    pub fn boots(&self) -> bool {
+        self.boot_lun().is_some() && self.application.service.as_ref().is_some_and(|name| name.as_str() == OS_SERVICE)
+    }
+
+    /// That of the first vHBA which has one.
+    pub fn boot_lun(&self) -> Option<(AdapterId, LunNumber)> {
+        self.vhbas.values().find_map(|vhba| Some((vhba.id, vhba.luns.boot?)))
     }
 
     /// Whether it has a service that an operator has stopped.

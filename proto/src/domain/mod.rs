@@ -69,6 +69,9 @@ pub type UnixMillis = u64;
 
 /// Most adapters (vNICs and vHBAs together) of one profile. A profile moves as one, and a plan names each of its adapters.
 pub const MAX_ADAPTERS_PER_PROFILE: usize = 64;
+
+/// The one application of a diskless server: the operating system on a profile's boot LUN.
+pub const OS_SERVICE: &str = "os";
 /// Most adapters bound to one server. The agent's tables are sized for it.
 pub const MAX_ADAPTERS_PER_SERVER: usize = 256;
 /// Most directors of a cluster: a Raft group larger than this gains no safety and loses speed.

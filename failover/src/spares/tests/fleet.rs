@@ -57,6 +57,7 @@ impl Cluster {
                         .applications
                         .insert(name(value), Defined { is_exclusive: key == "exclusive", ..Defined::default() });
                 }
+                "diskless" => _ = offer.applications.insert(name(value), Defined { boots: true, ..Defined::default() }),
                 "uid" => offer.applications.values_mut().for_each(|defined| defined.uid = value.parse().ok()),
                 "defect" => offer.applications.values_mut().for_each(|defined| defined.defect = Some(value.into())),
                 "device" => _ = offer.own_devices.insert(name(value)),
@@ -163,6 +164,7 @@ fn a_profile_goes_only_to_a_spare_that_fits() {
         ("x1 rack=r1, x2, a s1 rack=r2", "a: x1 lacks the label rack=r2; x2 lacks the label rack=r2"),
         ("x1 rack=r1, x2, a s1", "a x2"),
         ("x1 app=db, a s1 app=web", "a: x1 does not define the application web"),
+        ("x1 diskless=os, a s1", "a: x1 is diskless, so it takes only a profile with a boot LUN and the service `os`"),
         ("x1 app=web, a s1 app=web, b s1 app=web", "a x1, b x1"),
         ("x1 exclusive=db, a s1 app=db, b s1 app=db", "a x1, b: x1 already runs the application db for profile a"),
         ("x1 room=1, a s1, b s1", "a x1, b: x1 would have 2 adapters, but allows 1"),

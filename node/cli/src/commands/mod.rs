@@ -6,6 +6,7 @@ mod application;
 mod cluster;
 mod description;
 mod director;
+mod diskless;
 mod drain;
 mod evacuate;
 mod event;

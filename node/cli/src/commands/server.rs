@@ -10,6 +10,7 @@ use twinrail_proto::grpc::update::changes;
 use twinrail_proto::grpc::v1;
 
 use super::description::{DescriptionOption, description_fact};
+use super::diskless::DisklessCommand;
 use super::evacuate::Evacuate;
 use super::grace::confirmation_fact;
 use super::stamp_facts;
@@ -44,12 +45,15 @@ pub enum ServerCommand {
         /// Name of the server.
         name: String,
     },
+    #[command(flatten)]
+    Diskless(DisklessCommand),
 }
 
 impl ServerCommand {
     pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
         match self {
             Self::Standard(command) => command.run(session).await,
+            Self::Diskless(command) => command.run(session).await,
             Self::Evacuate(command) => command.run(session).await,
             Self::ConfirmOff { name } => {
                 let name = full(ResourceKind::Server, &name);

@@ -73,6 +73,8 @@ pub enum Check {
     Passed,
     /// A flush is in progress, or an agent does not answer.
     Undecided,
+    /// The server to which the profile would return is diskless, and is not back from its restart yet.
+    Restarting,
     Blocked(MoveProblem),
 }
 
@@ -136,7 +138,7 @@ pub fn next(profile: &Versioned<Profile>, stage: Stage<'_>, findings: &Findings)
                 let operation = begin(&profile.value, release.clone(), false, Some(profile.modified));
                 Some(Action::Commit(Box::new(operation)))
             }
-            Some(Check::Undecided | Check::Blocked(_)) => None,
+            Some(Check::Undecided | Check::Restarting | Check::Blocked(_)) => None,
         },
         Stage::Stopping(release) => after_stop(profile, release, findings),
         Stage::Prepared(target) => {
@@ -162,7 +164,7 @@ fn after_stop(profile: &Versioned<Profile>, release: &PendingRelease, findings: 
         // An agent that has come back passes this check too, although its application still runs.
         Some(Check::Passed) if !stopped && !release.force && !findings.is_confirmed => Some(Action::AskApplication),
         Some(Check::Passed) => commit(profile, MoveStep::Release { steps }),
-        Some(Check::Undecided) => None,
+        Some(Check::Undecided | Check::Restarting) => None,
         Some(Check::Blocked(problem)) => finish(profile, steps, Some(problem)),
     }
 }
@@ -189,6 +191,7 @@ fn after_start(profile: &Versioned<Profile>, record: &ProfileMove, findings: &Fi
             match findings.check {
                 None if may_return => Some(Action::CheckReturn(record.from.clone())),
                 Some(Check::Passed) if may_return => commit(profile, MoveStep::Return { steps, problem }),
+                Some(Check::Restarting) if may_return => None,
                 _ => finish(profile, steps, Some(problem)),
             }
         }

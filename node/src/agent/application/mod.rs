@@ -19,6 +19,7 @@ mod cgroup;
 mod check;
 mod command;
 mod contents;
+mod continuity;
 mod kernel_log;
 mod monitor;
 mod mount_point;
@@ -27,6 +28,7 @@ mod permits;
 mod plan;
 mod probes;
 mod progress;
+mod root_disk;
 mod service;
 mod setup;
 pub mod shutdown;
@@ -54,9 +56,11 @@ use twinrail_proto::grpc::v1::{ApplicationState, ApplicationStatus, Problem, Rea
 use super::AgentError;
 use super::state_dir::{LINGERS, known_machine_id, lock, machine_id};
 use super::status::Status;
+use super::system::System;
 use crate::clock;
 use crate::config::{ApplicationConfig, ServerConfig};
 use crate::reason::problem;
+pub use continuity::Continuity;
 use permits::Permits;
 pub use plan::Assigned;
 use progress::Progress;
@@ -86,6 +90,8 @@ struct Supervised {
 
 /// What all supervisors, the inspector and the directors' streams share.
 pub struct Shared {
+    /// Set on a diskless server.
+    pub system: Option<System>,
     defined: Vec<ApplicationConfig>,
     /// The last [`survey`] of each of them.
     surveyed: Mutex<BTreeMap<Name, Defined>>,
@@ -108,6 +114,7 @@ impl Applications {
         let records = records(config, machine_id);
         let inherited = Setup::profiles(&records);
         let shared = Arc::new(Shared {
+            system: config.diskless.then(|| System::new(&config.state_dir)),
             defined: config.applications.clone(),
             surveyed: Mutex::default(),
             mount_dir: config.mount_dir.clone(),
@@ -144,7 +151,8 @@ impl Applications {
             let Defined { defect, uid, .. } = surveyed.get(&config.name).cloned().unwrap_or_default();
             DefinedApplication {
                 name: config.name.to_string(),
-                exclusive: config.is_exclusive(),
+                exclusive: config.is_exclusive() || self.shared.is_diskless(),
+                boots: self.shared.is_diskless(),
                 defect: defect.unwrap_or_default(),
                 uid,
             }
@@ -285,6 +293,10 @@ fn supervisor(profile: Name, shared: &Arc<Shared>) -> impl FnOnce(Wanted) -> (Na
 }
 
 impl Shared {
+    pub fn is_diskless(&self) -> bool {
+        self.system.is_some()
+    }
+
     /// Why a profile with this service could not run here. `uid`: the owner of its data.
     pub async fn check_arrival(&self, service: &Name, uid: Option<u32>) -> Result<(), Problem> {
         if let Some(obstacle) = survey::examine(self.application(service)?).await.obstacle(uid) {
@@ -293,7 +305,7 @@ impl Shared {
                 format!("cannot run application '{service}': {obstacle}"),
             ));
         }
-        self.users.lock().get(service).map_or(Ok(()), |user| Err(in_use(service, user)))
+        self.users.lock().get(service).map_or(Ok(()), |user| Err(self.in_use(service, user)))
     }
 
     /// Whether the path is where the agent mounts file systems.
@@ -313,30 +325,38 @@ impl Shared {
 
     fn application(&self, name: &Name) -> Result<&ApplicationConfig, Problem> {
         self.defined.iter().find(|it| it.name == *name).ok_or_else(|| {
-            let text = format!("the server has no application '{name}'; add it to [[applications]] in its configuration, and restart its agent");
-            problem(Reason::ApplicationUnknown, text)
+            let advice = match self.is_diskless() {
+                true => "it is diskless, and runs only the service `os`",
+                false => "add it to [[applications]] in its configuration, and restart its agent",
+            };
+            problem(Reason::ApplicationUnknown, format!("the server has no application '{name}'; {advice}"))
         })
     }
 
     fn claim(&self, application: &ApplicationConfig, profile: &Name) -> Result<(), Problem> {
-        if !application.is_exclusive() {
+        if !application.is_exclusive() && !self.is_diskless() {
             return Ok(());
         }
         let mut users = self.users.lock();
-        let user = users.entry(application.name.clone()).or_insert_with(|| profile.clone());
-        if user == profile { Ok(()) } else { Err(in_use(&application.name, user)) }
+        // A kernel belongs to the profile from whose LUN it was loaded.
+        let owner = || self.system.as_ref().and_then(System::booted).map_or(profile.clone(), |stay| stay.profile);
+        let user = users.entry(application.name.clone()).or_insert_with(owner);
+        if user == profile { Ok(()) } else { Err(self.in_use(&application.name, user)) }
+    }
+
+    fn in_use(&self, application: &Name, user: &Name) -> Problem {
+        let text = match self.is_diskless() {
+            true => format!("the server runs the operating system of profile {user}; use another server"),
+            false => format!(
+                "profile {user} already uses the unit of application '{application}'; use a template unit, such as web@.service, or another server"
+            ),
+        };
+        problem(Reason::ApplicationInUse, text)
     }
 
     fn release(&self, profile: &Name) {
         self.users.lock().retain(|_, user| user != profile);
     }
-}
-
-fn in_use(application: &Name, user: &Name) -> Problem {
-    let text = format!(
-        "profile {user} already uses the unit of application '{application}'; use a template unit, such as web@.service, or another server"
-    );
-    problem(Reason::ApplicationInUse, text)
 }
 
 /// No profile's name begins with a dot. Several agents may share `run_dir`.

@@ -15,6 +15,7 @@ use twinrail_proto::grpc::v1::{Problem, Reason};
 use super::mounts::{await_disks, probe_disks};
 use super::service::{Processes, Service};
 use super::{check, survey};
+use crate::agent::system::System;
 use crate::reason::problem;
 
 const WHILE_STARTING: Duration = Duration::from_millis(250);
@@ -49,6 +50,8 @@ pub struct Subject {
     pub is_starting: bool,
     /// Its script has left processes behind, so their end is a failure.
     pub had_processes: bool,
+    /// Set if the service is the operating system of a diskless server.
+    pub system: Option<System>,
 }
 
 pub struct Monitor {
@@ -165,6 +168,9 @@ impl Observer {
 
     async fn how_it_ended(&mut self, processes: &Processes) -> Option<String> {
         match processes {
+            _ if self.subject.system.as_ref().is_some_and(|system| !system.is_running()) => {
+                Some("the system has shut down".to_owned())
+            }
             Processes::Ended(how) => Some(how.clone()),
             Processes::Running { invocation } => {
                 let is_another = self.invocation.get_or_insert_with(|| invocation.clone()) != invocation;

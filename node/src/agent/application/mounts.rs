@@ -14,8 +14,8 @@ use twinrail_storage::disks::is_worldwide;
 use super::command::{QUERY_TIMEOUT, tool};
 use super::contents::{self, FileSystem};
 use super::kernel_log::KernelLog;
-use super::mount_point;
 use super::plan::{Disk, Node};
+use super::{mount_point, root_disk};
 use crate::agent::vhba::{is_mount_point, mount_options};
 use crate::reason::problem;
 
@@ -66,6 +66,10 @@ impl Mounted {
 
     /// Why the file system is of no use any more. Nothing is written, so a frozen file system does not block this.
     pub async fn fault(&self) -> Option<Problem> {
+        if self.disk.is_root {
+            let lost = || problem(Reason::FileSystemFailed, "the root disk has lost its device daemon".to_owned());
+            return root_disk::is_dead(&self.node).await.then(lost);
+        }
         let path = self.path.display();
         let Some(options) = mount_options(&self.path) else {
             return Some(problem(Reason::MountFailed, format!("{path} was unmounted")));
@@ -92,6 +96,9 @@ impl Mounted {
         let (device, path) = (self.device(), self.path.display());
         let failed =
             |cause| problem(Reason::MountFailed, format!("cannot mount {} on {path}: {cause}", device.display()));
+        if self.disk.is_root {
+            return root_disk::link(&device, &self.path).map_err(|error| failed(error.to_string()));
+        }
         mount_point::prepare(&self.path).map_err(|error| failed(error.to_string()))?;
         let mut mount = Command::new("mount");
         mount.args(["--internal-only", "--types", &self.kind, "--options", &options(&self.kind, &self.disk)]);
@@ -109,6 +116,10 @@ impl Mounted {
 
     /// Writes out the file system and unmounts it. `umount` alone would not report a write error.
     pub async fn unmount(&self) -> Result<(), Problem> {
+        if self.disk.is_root {
+            self.drop_mount().await;
+            return Ok(());
+        }
         let failed = |cause| problem(Reason::UnmountFailed, format!("cannot unmount {}: {cause}", self.path.display()));
         let synced = if self.fault().await.is_none() { self.run("sync", "--file-system").await } else { Ok(()) };
         if let Some(fault) = self.fault().await {
@@ -131,6 +142,9 @@ impl Mounted {
 
     /// Unmounts the file system even if it is in use, or its disk is gone.
     pub async fn drop_mount(&self) {
+        if self.disk.is_root {
+            return root_disk::unlink(&self.path);
+        }
         if self.is_mounted()
             && self.run("umount", "--internal-only").await.is_err()
             && let Err(error) = self.run("umount", "--lazy").await
@@ -142,6 +156,7 @@ impl Mounted {
 
     fn device(&self) -> PathBuf {
         match self.disk.partition {
+            _ if self.disk.is_root => root_disk::device(&self.node),
             0 => self.node.clone(),
             number if self.node.to_string_lossy().ends_with(char::is_alphabetic) => {
                 format!("{}{number}", self.node.display()).into()

@@ -71,6 +71,9 @@ pub struct Disk {
     pub read_only: bool,
     #[serde(default)]
     pub options: BTreeSet<MountOption>,
+    /// The boot LUN of a diskless server: see [`super::root_disk`].
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_root: bool,
 }
 
 /// The state of the devices that a plan needs.
@@ -123,7 +126,7 @@ impl Plan {
         };
         let mount = |&wire::AssignedMount { ref name, adapter, lun, partition, read_only, ref options }| {
             let options = options.iter().map(|option| option.parse()).collect::<Result<_, _>>()?;
-            Ok::<_, MessageError>((name.parse()?, Disk { adapter, lun, partition, read_only, options }))
+            Ok::<_, MessageError>((name.parse()?, Disk { adapter, lun, partition, read_only, options, is_root: false }))
         };
         Ok(Self {
             bound_since: profile.bound_since,
@@ -139,6 +142,12 @@ impl Plan {
             started_at: profile.started_at,
             restarted_at: profile.restarted_at,
         })
+    }
+
+    /// Makes the boot LUN a mount, so that it is awaited, claimed and observed like any other disk.
+    pub fn add_root(&mut self, adapter: u32, lun: u32) {
+        let root = Disk { adapter, lun, partition: 0, read_only: false, options: BTreeSet::new(), is_root: true };
+        self.mounts.entry(Name::new("root").expect("it is a name")).or_insert(root);
     }
 
     /// Whether checks and repairs are suspended. In a live move, the guest leaves this server before its profile does.

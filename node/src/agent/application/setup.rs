@@ -21,6 +21,7 @@ use super::monitor::Subject;
 use super::mounts::Mounted;
 use super::plan::{Devices, Nic, Plan};
 use super::service::Service;
+use crate::agent::system::System;
 use crate::agent::vhba::users_of;
 use crate::config::ApplicationConfig;
 use crate::reason::problem;
@@ -132,9 +133,10 @@ impl Setup {
     }
 
     /// The started service, to be observed. Its check prefers an address that it was started with.
-    pub fn subject(&self, plan: &Plan) -> Option<Subject> {
+    pub fn subject(&self, plan: &Plan, system: Option<&System>) -> Option<Subject> {
         let mut service = self.service.clone().filter(|_| self.started)?;
-        service.config.check.take_if(|_| plan.is_suspended());
+        // Only its check shows that an operating system has booted.
+        service.config.check.take_if(|_| plan.is_suspended() && system.is_none());
         let addresses = self.nics.values().flat_map(|(nic, _)| &nic.addresses).map(|address| address.ip());
         let addresses: Vec<IpAddr> = addresses.collect();
         let original = service.addresses.split(' ').flat_map(str::parse).find(|ip| addresses.contains(ip));
@@ -146,6 +148,7 @@ impl Setup {
             start_time: self.start_time,
             is_starting: self.history.is_starting,
             had_processes: self.had_processes,
+            system: system.cloned(),
         })
     }
 

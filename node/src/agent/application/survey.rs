@@ -33,8 +33,8 @@ pub async fn keep_surveying(shared: Arc<Shared>) {
 pub async fn examine(application: &ApplicationConfig) -> Defined {
     let is_exclusive = application.is_exclusive();
     match check_parts(application).await {
-        Ok(uid) => Defined { is_exclusive, defect: None, uid },
-        Err(defect) => Defined { is_exclusive, defect: Some(defect), uid: None },
+        Ok(uid) => Defined { is_exclusive, uid, ..Defined::default() },
+        Err(defect) => Defined { is_exclusive, defect: Some(defect), ..Defined::default() },
     }
 }
 

@@ -20,6 +20,7 @@ use super::flush::flush_disks;
 use super::socket::{ANSWERS_WITHIN, Address, Connection};
 use crate::agent::vhba::{self, Common};
 use crate::config::{ServerConfig, VhbaSettings, parse_server};
+use crate::systemd::lasting_name;
 
 /// While a daemon starts, or has not noticed yet that the former agent is gone.
 const TRY_AGAIN: Duration = Duration::from_millis(10);
@@ -156,7 +157,7 @@ impl Launch {
     /// The running program, also where its file has been replaced. A process group of its own keeps a Ctrl-C away.
     async fn start(&self) -> io::Result<Child> {
         let mut command = Command::new("/proc/self/exe");
-        command.arg0("twinrail").args(["server", "hold-disks"]).process_group(0);
+        command.arg0(lasting_name("twinrail")).args(["server", "hold-disks"]).process_group(0);
         let mut child = command.stdin(Stdio::piped()).stdout(Stdio::null()).spawn()?;
         child.stdin.take().ok_or(ErrorKind::BrokenPipe)?.write_all(self.text.as_bytes()).await?;
         Ok(child)

@@ -28,6 +28,7 @@ use super::convert::{self, Device};
 use super::copy::CopyMark;
 use super::datapaths::Datapaths;
 use super::device_daemon::{DeviceDaemon, Launch};
+use super::diskless;
 use super::error::AgentError;
 use super::inspector::Inspector;
 use super::keeper::{Durable, Keeper};
@@ -316,7 +317,8 @@ impl Runner {
     fn hear(&mut self, message: DirectorMessage, vm_user: VmUser) {
         let (has, new_key) = (convert::held(&message), self.keys.hear(&message));
         let has_quorum_lease = !message.lacks_quorum_lease;
-        let heard = match convert::read(message, vm_user) {
+        let booting = self.applications.shared.system.clone().map(|system| (system, message.profiles.clone()));
+        let mut heard = match convert::read(message, vm_user) {
             Ok(heard) => heard,
             Err(error) => {
                 tracing::error!(%error, "cannot decode an assignment from a director");
@@ -334,6 +336,9 @@ impl Runner {
         self.attacher.followed.hear(self.agent.memory(), from, *revision, clock::now());
         self.consents.on_quorum_lease(from, has_quorum_lease, clock::now());
         if !effects.iter().any(refused) {
+            if let Some((system, profiles)) = booting {
+                diskless::follow(&system, &profiles, &mut heard.vhbas, &mut heard.plans);
+            }
             self.consents.on_assignment(&heard.assignment, |adapter| heard.vhbas.contains_key(&adapter));
             changed |=
                 self.assigned_vhbas.is_none() || self.devices != heard.devices || self.directors != heard.directors;

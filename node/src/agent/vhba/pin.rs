@@ -8,10 +8,12 @@
 //! forever for writes that only it can serve.
 
 use std::io::{self, Read};
+use std::os::unix::process::CommandExt;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
 
 use super::loops;
+use crate::systemd::lasting_name;
 
 /// Arguments: the device, and its link. udev removes its own links too, but only after the number is free.
 const SCRIPT: &str = r#"
@@ -30,6 +32,7 @@ impl Pin {
     /// Fails unless `device` is attached to `file`.
     pub fn new(device: &Path, file: &Path, link: &Path) -> io::Result<Self> {
         let mut command = Command::new("sh");
+        command.arg0(lasting_name("sh"));
         command.args(["-c", SCRIPT, "twinrail-pin"]).arg(device).arg(std::path::absolute(link)?);
         let mut pin = Self(command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null()).spawn()?);
         let is_open = pin.0.stdout.take().is_some_and(|mut it| it.read_exact(&mut [0]).is_ok());

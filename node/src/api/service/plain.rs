@@ -10,6 +10,7 @@ use crate::api::call::{Head, Reply};
 use crate::api::host_names::look_up_ports;
 use crate::api::page::Page;
 use crate::api::resource::addressed;
+use crate::api::status;
 use crate::api::targets::list_targets;
 use crate::director::Intent;
 
@@ -36,6 +37,25 @@ standard_service! {
             let head = head.change(request_id, validate_only);
             let outcome = self.confirm_off(&head, ResourceKind::Server, &name, false).await?;
             Ok(Response::new(v1::ConfirmServerOffResponse { outcome: Some(outcome) }))
+        }
+
+        async fn list_waiting_machines(
+            &self,
+            request: Request<v1::ListWaitingMachinesRequest>,
+        ) -> Reply<v1::ListWaitingMachinesResponse> {
+            drop(self.read(&Head::split(request).0, true).await?);
+            let machines = self.cluster.waiting_machines().into_values().collect();
+            Ok(Response::new(v1::ListWaitingMachinesResponse { machines }))
+        }
+
+        async fn approve_machine(&self, request: Request<v1::ApproveMachineRequest>) -> Reply<v1::ApproveMachineResponse> {
+            let (head, v1::ApproveMachineRequest { server_id, key, request_id, validate_only }) = Head::split(request);
+            self.approve(&head.change(request_id, validate_only), &server_id, &key).await.map(Response::new)
+        }
+
+        async fn get_boot_settings(&self, request: Request<v1::GetBootSettingsRequest>) -> Reply<v1::BootSettings> {
+            drop(self.read(&Head::split(request).0, false).await?);
+            self.cluster.boot_settings().map(Response::new).map_err(status::of_call)
         }
 
         async fn forget_machine(&self, request: Request<v1::ForgetMachineRequest>) -> Reply<v1::ForgetMachineResponse> {

@@ -6,7 +6,7 @@ use tokio::time::Instant;
 use tonic::{Request, Response, Status};
 use twinrail_proto::domain::{CaStep, Name};
 use twinrail_proto::grpc::internal::v1::join_service_server::JoinService;
-use twinrail_proto::grpc::internal::v1::{JoinRequest, JoinResponse};
+use twinrail_proto::grpc::internal::v1::{EnrolRequest, EnrolResponse, JoinRequest, JoinResponse};
 use twinrail_raft_store::state::Operation;
 use twinrail_security::{Kind, PublicKey, Seconds, TOKEN_LIFETIME, Token, now};
 
@@ -166,5 +166,12 @@ impl JoinService for JoinEndpoint {
             Err(_) => security.count(Refusal::Token),
         }
         redeemed.map(Response::new)
+    }
+
+    async fn enrol(&self, request: Request<EnrolRequest>) -> Result<Response<EnrolResponse>, Status> {
+        let Caller { from, proof } = Caller::of(request.extensions());
+        let keys = self.cluster.security().keys.as_ref().filter(|_| !matches!(proof, Proof::Nothing));
+        let (keys, from) = keys.zip(from).ok_or_else(|| Status::unauthenticated("enrolling requires TLS"))?;
+        self.cluster.enrol(keys, from.ip(), request.get_ref()).map(Response::new)
     }
 }

@@ -7,6 +7,7 @@
 //! ```
 
 pub mod caller;
+mod enrol;
 pub mod join;
 pub mod listen;
 pub mod login;
@@ -15,3 +16,4 @@ pub mod probe;
 pub mod rotation;
 pub mod security;
 pub mod start;
+mod waiting;

@@ -17,6 +17,7 @@ use twinrail_security::{
 
 use super::login::Logins;
 use super::permit::Permit;
+use super::waiting::WaitingMachines;
 use crate::config::{DirectorConfig, Mode};
 use crate::link::Dial;
 
@@ -40,6 +41,7 @@ pub struct Keys {
     /// With their ends, and the users who made them.
     pub(super) unspent_tokens: Mutex<BTreeMap<u64, (Seconds, Option<Permit>)>>,
     pub logins: Logins,
+    pub(super) waiting: WaitingMachines,
     /// Whose keys the keyring has; a director has no key id.
     peers: Mutex<Vec<(RailAddresses, Option<KeyId>)>>,
     /// Held while the CAs and their files are changed.
@@ -87,6 +89,7 @@ impl Security {
             token_scope: rand::random(),
             unspent_tokens: Mutex::default(),
             logins: Logins::default(),
+            waiting: WaitingMachines::default(),
             peers: Mutex::default(),
             rotating: Default::default(),
             in_step_at: Mutex::default(),

@@ -154,6 +154,14 @@ impl Impact {
         server
             .applications
             .extend(application_change(&before.application, &after.application).map(|it| (before.name.clone(), it)));
+        if before.boots()
+            && after.application.service == before.application.service
+            && before.boot_lun() != after.boot_lun()
+        {
+            server
+                .applications
+                .push((before.name.clone(), "the system shuts down, because its boot LUN changes".to_owned()));
+        }
         let service = after.application.service.clone();
         server.new_services.extend(service.filter(|it| before.application.service.as_ref() != Some(it)));
         for vnic in before.vnics.values() {

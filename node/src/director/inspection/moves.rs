@@ -5,6 +5,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 use twinrail_control::Event;
 use twinrail_control::moves::{Action, Answer, Application, Check, Task};
+use twinrail_failover::spares::LONG_GRACE;
 use twinrail_proto::domain::{MoveProblem, Name, PhaseTime, Profile, ResourceKind};
 use twinrail_proto::grpc::convert::resource_name;
 use twinrail_proto::grpc::internal::v1::Inspection;
@@ -22,6 +23,8 @@ use crate::director::servers::recovery::failure;
 const CHECK_TIMEOUT: Duration = Duration::from_secs(30);
 /// For a request to the leader. The control core repeats the request afterwards.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
+/// From the beginning of a move until the old server is back, if it is diskless.
+const RESTARTS_WITHIN: Duration = Duration::from_secs(15 * 60);
 
 pub(crate) async fn run_move_task(cluster: Cluster, Task { ticket, profile, action }: Task) {
     let deadline = Instant::now() + CHECK_TIMEOUT;
@@ -30,9 +33,7 @@ pub(crate) async fn run_move_task(cluster: Cluster, Task { ticket, profile, acti
         Action::CheckRelease { stopped } => {
             Answer::Check(verdict(release_blockers(&cluster, &profile.value, stopped, deadline).await))
         }
-        Action::CheckReturn(server) => {
-            Answer::Check(verdict(cluster.assess_target(&Move::of(&profile.value, &server), deadline).await))
-        }
+        Action::CheckReturn(server) => Answer::Check(check_return(&cluster, &profile.value, &server, deadline).await),
         Action::Commit(operation) => commit(&cluster, &profile.value, *operation).await,
         Action::Request(operation, server) => {
             let outcome = cluster.apply(*operation, format!("server {server}"), Instant::now() + REQUEST_TIMEOUT).await;
@@ -64,6 +65,7 @@ async fn application(cluster: &Cluster, profile: &Versioned<Profile>) -> Applica
     let server = &profile.value.binding.as_ref().expect("a moving profile is bound").server;
     let answer = cluster.inspect(server, Inspection::default()).await;
     match answer.contact() {
+        Contact::Off if is_booting(cluster, &profile.value, server) => return Application::Unreachable,
         Contact::Off => return Application::ServerOff,
         Contact::OldAgent => return Application::Unsupported,
         Contact::Recent | Contact::NoAnswer => return Application::Unreachable,
@@ -82,6 +84,21 @@ async fn application(cluster: &Cluster, profile: &Versioned<Profile>) -> Applica
         (ApplicationState::Failed, Some(problem)) => Application::Failed(steps, problem),
         _ => Application::Busy,
     }
+}
+
+/// A diskless server is silent while it starts the kernel of a profile that has arrived.
+fn is_booting(cluster: &Cluster, profile: &Profile, server: &Name) -> bool {
+    let has_arrived = profile.binding.as_ref().is_some_and(|binding| binding.pending.is_none());
+    has_arrived && profile.boots() && cluster.core().silence_of(server).is_some_and(|silence| silence < LONG_GRACE)
+}
+
+/// A diskless server restarts through its firmware when its profile has left.
+async fn check_return(cluster: &Cluster, profile: &Profile, server: &Name, deadline: Instant) -> Check {
+    let blockers = cluster.assess_target(&Move::of(profile, server), deadline).await;
+    let is_offline = blockers.iter().any(|blocker| blocker.reason() == Reason::ServerOffline);
+    let age = profile.last_move.as_ref().map(|record| cluster.core().cluster_time().saturating_sub(record.began));
+    let is_recent = age.is_some_and(|ms| Duration::from_millis(ms) < RESTARTS_WITHIN);
+    if is_offline && is_recent && profile.boots() { Check::Restarting } else { verdict(blockers) }
 }
 
 async fn release_blockers(cluster: &Cluster, profile: &Profile, stopped: bool, deadline: Instant) -> Vec<Disruption> {

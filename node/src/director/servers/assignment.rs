@@ -20,18 +20,12 @@ const MAX_DESCRIPTION: usize = 1024;
 /// The server's assignment as this director has it.
 pub fn assignment(core: &Core, server: &Name) -> DirectorMessage {
     let state = core.state.read();
-    let directors = state.directors().values().map(|it| DirectorPeer {
-        name: it.value.name.to_string(),
-        rail_a: it.value.rails.a.to_string(),
-        rail_b: it.value.rails.b.to_string(),
-        id: it.value.id.0,
-    });
     let profiles = state.profiles_on(server).map(|it| profile(core, &state, it));
     let prepared = state.profiles_prepared_on(server).map(|it| prepared(core, &state, it));
     DirectorMessage {
         director: core.own.to_string(),
         revision: state.told_revision().0,
-        directors: directors.collect(),
+        directors: director_peers(&state),
         profiles: profiles.chain(prepared).collect(),
         founded: state.founded_at().unwrap_or_default(),
         timing: state.timing().map(timing),
@@ -39,6 +33,16 @@ pub fn assignment(core: &Core, server: &Name) -> DirectorMessage {
         lacks_quorum_lease: !core.control.read(|control| control.has_told_lease()),
         ..DirectorMessage::default()
     }
+}
+
+pub fn director_peers(state: &State) -> Vec<DirectorPeer> {
+    let directors = state.directors().values().map(|it| DirectorPeer {
+        name: it.value.name.to_string(),
+        rail_a: it.value.rails.a.to_string(),
+        rail_b: it.value.rails.b.to_string(),
+        id: it.value.id.0,
+    });
+    directors.collect()
 }
 
 fn qos(state: &State, server: &Name) -> wire::AssignedQos {

@@ -306,9 +306,9 @@ impl AgentHub {
 }
 
 fn read_defined(defined: &[DefinedApplication]) -> BTreeMap<Name, Defined> {
-    let read = |DefinedApplication { name, exclusive, defect, uid }: &DefinedApplication| {
+    let read = |DefinedApplication { name, exclusive, defect, uid, boots }: &DefinedApplication| {
         let defect = (!defect.is_empty()).then(|| defect.replace(char::is_control, "?"));
-        Some((name.parse().ok()?, Defined { is_exclusive: *exclusive, defect, uid: *uid }))
+        Some((name.parse().ok()?, Defined { is_exclusive: *exclusive, defect, uid: *uid, boots: *boots }))
     };
     defined.iter().filter_map(read).collect()
 }

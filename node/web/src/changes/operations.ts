@@ -202,6 +202,17 @@ export function joinToken(machine: "server" | "director"): Change {
   };
 }
 
+export function approve(key: string): Change {
+  return {
+    title: "Approve a diskless machine",
+    verb: "Approve",
+    intro: `Any machine on a rail can ask for approval. Check that its console shows the key ${key}.`,
+    method: ServerService.method.approveMachine,
+    request: { key },
+    fields: [name("server_id")],
+  };
+}
+
 export function loginLink(user: string): Change {
   return {
     title: `Login link for ${short(user)}`,

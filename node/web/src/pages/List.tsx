@@ -31,6 +31,7 @@ export interface Listing<T> {
   columns: Columns<T>;
   /** By label. The last one is emphasised. */
   actions?(): Record<string, () => Change>;
+  Footer?(): JSX.Element | null;
 }
 
 export function List<T extends Resource | Adapter>({
@@ -40,6 +41,7 @@ export function List<T extends Resource | Adapter>({
   items,
   columns,
   actions,
+  Footer,
 }: Listing<T>): JSX.Element {
   const filter = useSignal("");
   const matches = matcher(filter.value);
@@ -63,6 +65,7 @@ export function List<T extends Resource | Adapter>({
         columns={{ Name: NAME, ...columns }}
         empty={filter.value ? "Nothing matches the filter." : "There are none yet."}
       />
+      {Footer && <Footer />}
     </>
   );
 }

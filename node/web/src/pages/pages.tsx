@@ -11,6 +11,7 @@ import { TasksPage } from "../status/tasks";
 import * as columns from "./columns";
 import { Audit, Failovers } from "./history";
 import { List, type Listing } from "./List";
+import { WaitingMachines } from "./waiting";
 
 export interface Page {
   path: string;
@@ -65,6 +66,7 @@ export const GROUPS: Record<string, Page[]> = {
       items: () => all("servers"),
       columns: columns.SERVER_COLUMNS,
       actions: () => ({ "Join a server": () => joinToken("server") }),
+      Footer: WaitingMachines,
     }),
     list("directors", {
       title: "Directors",

@@ -1,6 +1,7 @@
 //! The progress of a profile's application, and of the move that a command began.
 
 use prost_types::Timestamp;
+use twinrail_proto::domain::OS_SERVICE;
 use twinrail_proto::grpc::v1;
 
 use super::{Goal, Progress};
@@ -61,8 +62,17 @@ fn is_moving(profile: &v1::Profile) -> bool {
     profile.last_move.as_ref().is_some_and(is_unfinished)
 }
 
+/// A diskless server is silent while it starts the profile's kernel.
+pub fn may_be_booting(profile: &v1::Profile) -> bool {
+    let is_unreported = profile.application.as_ref().is_some_and(|it| it.state() == v1::ApplicationState::Unspecified);
+    is_unreported && profile.service == OS_SERVICE && profile.vhbas.values().any(|vhba| vhba.boot_lun.is_some())
+}
+
 /// Whether the server is running a step that may take long, rather than waiting for a device or a disk.
 pub fn is_busy(profile: &v1::Profile) -> bool {
+    if may_be_booting(profile) {
+        return true;
+    }
     let step = profile.application.as_ref().and_then(current_step);
     step.is_some_and(|it| it.state() == v1::StepState::InProgress && it.problem.is_none() && it.name != "devices")
 }

@@ -372,6 +372,9 @@ fn progress(profile: &v1::Profile, goal: &Goal) -> Progress {
         }
         (Some(it), Goal::On(server)) if !releasing(it) && it.server == *server => {
             let server = short(server);
+            if application::may_be_booting(profile) {
+                return Progress::Missing(format!("server {server} is starting the profile's kernel, or is offline"));
+            }
             let missing = devices(profile, &server).or_else(|| homes(profile));
             let missing = missing.or_else(|| application::arrival(profile, &server)).map(Progress::Missing);
             application::failure(profile, &server).map(Progress::Failed).or(missing).unwrap_or(Progress::There)

@@ -289,6 +289,10 @@ impl Supervisor {
     }
 
     async fn arrive_mounts(&mut self, Situation { plan, devices, granted }: &Situation) -> Result<(), Halt> {
+        if self.shared.is_diskless() && plan.mounts.values().any(|disk| !disk.is_root) {
+            let text = "a diskless server mounts nothing; remove the profile's mounts, and use the system's /etc/fstab";
+            return Err(self.fail(MOUNTS, problem(Reason::MountFailed, text.to_owned())));
+        }
         if !self.setup.has_mounts(plan) {
             self.update(|it| it.begin(MOUNTS));
         }

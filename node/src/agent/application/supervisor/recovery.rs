@@ -19,6 +19,7 @@ use crate::agent::application::monitor::{Health, Monitor};
 use crate::agent::application::mounts::probe_disks;
 use crate::agent::application::plan::{Devices, Plan};
 use crate::agent::application::progress::{MOUNTS, START};
+use crate::agent::system::System;
 use crate::clock;
 use crate::reason::problem;
 
@@ -122,15 +123,16 @@ impl Supervisor {
         }
         self.recovery.outage_since.get_or_insert_with(Instant::now);
         self.recovery.monitor = None;
-        // The wait for the devices of a new profile excuses nothing.
-        if self.setup.service.is_some() || self.setup.history().has_worked {
+        // The wait for the devices of a new profile excuses nothing. A diskless server waits for them at each boot.
+        if self.setup.service.is_some() || self.setup.history().has_worked && !self.shared.is_diskless() {
             self.recovery.excuse();
         }
     }
 
     pub(super) async fn follow_requests(&mut self, situation: &Situation) -> Result<(), Halt> {
         let plan = &situation.plan;
-        if plan.stopped && self.setup.service.is_some() {
+        let wants_reboot = self.shared.system.as_ref().is_some_and(System::wants_reboot);
+        if (plan.stopped || wants_reboot) && self.setup.service.is_some() {
             self.take_down(situation).await?;
         }
         let done = self.setup.history().started_at;
@@ -139,7 +141,10 @@ impl Supervisor {
                 self.take_down(situation).await?;
             }
             self.recovery = Recovery::default();
-            self.setup.note(|history| history.started_at = plan.started_at);
+            self.setup.note(|history| {
+                history.started_at = plan.started_at;
+                history.restarts = 0;
+            });
         }
         Ok(())
     }
@@ -171,7 +176,7 @@ impl Supervisor {
     /// The health of the started service. The first call begins to monitor it.
     pub(super) fn observe(&mut self, plan: &Plan) -> Option<Health> {
         if self.recovery.monitor.is_none() {
-            self.recovery.monitor = self.setup.subject(plan).map(Monitor::start);
+            self.recovery.monitor = self.setup.subject(plan, self.shared.system.as_ref()).map(Monitor::start);
         }
         self.recovery.monitor.as_mut().map(Monitor::health)
     }
@@ -291,7 +296,7 @@ impl Supervisor {
     /// The check runs only for a service that seemed to work, and that may be restarted.
     async fn is_broken(&self, plan: &Plan) -> bool {
         let is_unjudged = plan.restart_limit.is_some() && self.setup.history().kill_after.is_none();
-        match self.setup.subject(plan) {
+        match self.setup.subject(plan, self.shared.system.as_ref()) {
             _ if self.setup.mount_fault().await.is_some() => true,
             Some(subject) if is_unjudged && !subject.is_starting => subject.is_unresponsive().await,
             _ => false,

@@ -4,6 +4,7 @@
 //! after the commit, on the resources that it returns. A check that gets no answer from a director reports nothing.
 
 mod directors;
+mod diskless;
 mod luns;
 mod networks;
 mod targets;
@@ -34,6 +35,7 @@ pub(super) enum Check {
     /// Addresses and LUNs, with the profile's previous version if the sessions of its vHBAs are of interest.
     Settings(Option<Box<Profile>>),
     Drain(Name),
+    Deployment,
     Removal(Disruption),
 }
 
@@ -47,6 +49,7 @@ impl Check {
             CreatePool(_) | UpdatePool { .. } | UpdateTemplate { .. } => Self::Settings(None),
             CreateProfile { .. } | CreateVnic { .. } | UpdateVnic { .. } | CreateVhba { .. } => Self::Settings(None),
             BindProfile { .. } if request.validate_only => Self::Settings(None),
+            BindProfile { .. } => Self::Deployment,
             UpdateProfile { name: profile, .. } | UpdateVhba { profile, .. } => {
                 Self::Settings(core.state.read().profiles().get(profile).map(|stored| Box::new(stored.value.clone())))
             }
@@ -73,9 +76,12 @@ impl Check {
             Self::Drain(director) => directors::drain(core, director),
             Self::Removal(warning) => vec![warning.clone()],
             Self::Settings(_) => networks::check_addresses(core, &resources, deadline).await,
-            Self::Ports | Self::Targets => Vec::new(),
+            Self::Ports | Self::Targets | Self::Deployment => Vec::new(),
         };
         for resource in resources {
+            if let Resource::Profile(profile) = resource {
+                warnings.extend(diskless::check(core, profile));
+            }
             warnings.extend(match (&self, resource) {
                 (Self::Ports, Resource::Lan(lan)) => networks::check_ports(cluster, lan, deadline).await,
                 (Self::Targets, Resource::San(san)) => targets::check(core, san, deadline).await,
