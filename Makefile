@@ -50,6 +50,7 @@ test: deps
 test-long: deps deb-packages
 	@chaos-tests/scripts/deps containers
 	@chaos-tests/scripts/deps postgresql
+	@chaos-tests/scripts/deps diskless
 	@chaos-tests/scripts/test-long
 
 test-share: deps

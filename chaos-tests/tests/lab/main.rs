@@ -14,6 +14,7 @@ mod copied_server;
 mod cut_off_director;
 mod damaged_store;
 mod diagnosis;
+mod diskless;
 mod esp;
 mod failover_gap;
 mod fibre_channel;
