@@ -2,7 +2,7 @@
 //!
 //! ```text
 //!   firmware ─PXE─▶ boot image ──────kexec──────▶ the LUN's initramfs ─▶ systemd ─▶ shutdown hook
-//!      ▲            join, agent waits             resume, agent               agent ....... │
+//!      ▲            enrol, agent waits            resume, agent               agent ....... │
 //!      │                                                  ▲                                 │
 //!      │                                                  └────── kexec: start, reboot ─────┤
 //!      └──────────────────────────────── reset: the profile has left ───────────────────────┘
@@ -39,7 +39,7 @@ use machine::Machine;
 #[derive(Subcommand)]
 pub enum Step {
     /// In the boot image: set up the rails, wait for approval, and write the agent's configuration.
-    Join,
+    Enrol,
     /// In the kernel of a profile: set up the rails again.
     Resume,
     /// Reset the machine when its key is revoked.
@@ -76,7 +76,7 @@ pub enum Step {
 pub fn run(step: Step) -> LocalBoxFuture<'static, Result<()>> {
     Box::pin(async move {
         match step {
-            Step::Join => join().await,
+            Step::Enrol => enrol_machine().await,
             Step::Resume => resume().await,
             Step::Guard => guard().await,
             Step::Verify { profile } => record::verify(&agent_config()?, profile),
@@ -88,7 +88,7 @@ pub fn run(step: Step) -> LocalBoxFuture<'static, Result<()>> {
     })
 }
 
-async fn join() -> Result<()> {
+async fn enrol_machine() -> Result<()> {
     let settings = Settings::read()?;
     let stored = Machine::read()?;
     let rails = rails::discover(&settings.directors, stored.as_ref().map(|machine| &machine.rails)).await?;
