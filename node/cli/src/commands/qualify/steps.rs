@@ -17,6 +17,7 @@ use crate::text::{full, short};
 /// For each login and each read or write, unless `--timeout` is given.
 const LOGIN_WITHIN: Duration = Duration::from_secs(60);
 const DUPLICATE_LOGIN_WITHIN: Duration = Duration::from_secs(60);
+const DUPLICATE_ATTEMPTS: u32 = 3;
 /// A home notices within this time that another login has ended its session.
 const LOSS_NOTICED_WITHIN: Duration = Duration::from_secs(1);
 const POLL: Duration = Duration::from_millis(100);
@@ -82,15 +83,24 @@ impl<'a> Steps<'a> {
     }
 
     async fn test_duplicate(&self, duplicate: Duplicate) -> Result<Duplicate, String> {
-        let before = self.move_to(&duplicate.home).await?;
         let session = self.session.for_slow_call(DUPLICATE_LOGIN_WITHIN);
         let director = full(ResourceKind::Director, &duplicate.second);
         let request = v1::TestDuplicateLoginRequest { name: self.scratch.vhba.name.clone(), director };
-        let response = session.vhbas().test_duplicate_login(session.ask(request)).await.map_err(message)?.into_inner();
-        sleep(LOSS_NOTICED_WITHIN).await;
-        let after = self.wait_for_login(&duplicate.home).await?;
-        let ended_first = after.sessions_lost > before.sessions_lost;
-        Ok(Duplicate { accepted: response.accepted, ended_first, hba: response.hba, ..duplicate })
+        let mut attempts = 0;
+        loop {
+            attempts += 1;
+            let before = self.move_to(&duplicate.home).await?;
+            let response = session.vhbas().test_duplicate_login(session.ask(request.clone())).await.map_err(message);
+            sleep(LOSS_NOTICED_WITHIN).await;
+            let after = self.wait_for_login(&duplicate.home).await?;
+            let ended_first = after.sessions_lost > before.sessions_lost;
+            // A home that loses its session logs in again at once, which can end the second login before it is complete.
+            if response.is_err() && ended_first && attempts < DUPLICATE_ATTEMPTS {
+                continue;
+            }
+            let response = response?.into_inner();
+            return Ok(Duplicate { accepted: response.accepted, ended_first, hba: response.hba, ..duplicate });
+        }
     }
 
     async fn test_takeovers(&mut self, directors: &[String], count: usize) -> Result<(), String> {
