@@ -145,7 +145,7 @@ impl Site<'_> {
         let first = eventually(BOOTS_WITHIN, "the system to answer", || Ok(self.synced().ok()))?;
         ensure!(first.split(' ').next() == former.split(' ').next(), "the system has rebooted");
         wait_until(BOOTS_WITHIN, "another synced write", || Ok(self.synced()? != first))?;
-        let errors = self.shell("dmesg | grep -E 'I/O error|EXT4-fs error' || true")?;
+        let errors = self.shell("dmesg > /run/dmesg; sed -nE '/(I.O|EXT4-fs) error/p' /run/dmesg")?;
         ensure!(errors.is_empty(), "{errors}");
         Ok(())
     }
