@@ -119,8 +119,9 @@ fn neighbour(lab: &Lab, array: &mut Array, first: &Guest) -> Result<()> {
     let statuses = second.run(&pings.join("; "))?;
     ensure!(statuses == "1\n0\n", "ping with a stolen MAC, and with its own: {statuses}");
     ensure!(cli.json("vnic show vm2/eth0")?["device"]["wrongMacFrames"].as_str() > Some("0"), "no frame was dropped");
-    let disks =
-        second.run("for disk in /dev/vd?; do dd if=/dev/zero of=$disk bs=1M seek=16 count=1 conv=fsync; done")?;
+    // The guest's workload writes there with O_DIRECT. If that meets a dirty page, its kernel fails the next fsync.
+    let overwrite = "dd if=/dev/zero of=$disk bs=1M seek=16 count=1 oflag=direct conv=fsync";
+    let disks = second.run(&format!("for disk in /dev/vd?; do {overwrite}; done"))?;
     ensure!(disks.matches("records out").count() == 1, "{disks}");
     lab.script("s1", "virsh destroy vm2")?;
     first.verify_disk()
