@@ -188,10 +188,10 @@ impl Trial<'_> {
         let config = config::write(&lab.layout, lab.id(), MACHINE, lab.machine(MACHINE)?.kind)?;
         let (config, folder) = (config.display().to_string(), lab.run_dir().join(MACHINE).display().to_string());
         let program = self.program.to_str().context("the program's path is not UTF-8")?;
-        // Elsewhere they are on machines of their own: here they must not go before the directors.
+        // Real agents have their own CPUs. A nice value would not do: a thousand runnable threads still outweigh a director.
         let arguments = [
-            "-n",
-            "10",
+            "--idle",
+            "0",
             "setpriv",
             "--bounding-set",
             "-sys_nice",
@@ -205,7 +205,7 @@ impl Trial<'_> {
         let start = |first: usize| {
             let (servers, first) = (agents::AT_MOST.min(self.size.servers - first).to_string(), first.to_string());
             let arguments = [&arguments[..], &["--first", &first, "--servers", &servers]].concat();
-            lab.spawn(MACHINE, &format!("agents-{first}"), Path::new("nice"), &arguments)
+            lab.spawn(MACHINE, &format!("agents-{first}"), Path::new("chrt"), &arguments)
         };
         (0..self.size.servers).step_by(agents::AT_MOST).map(start).collect()
     }
