@@ -256,7 +256,8 @@ impl<T> Engine<T> {
             let expired = |disk: &mut Disk<T>| disk.expired(&away, now).map(|token| (token, Err(Errno::Io)));
             it.translator.next_finished().or_else(|| expired(it))
         });
-        self.counts.errors += u64::from(matches!(finished, Some((_, Err(_)))));
+        // A client whose fast zeroing is declined writes the zeros itself.
+        self.counts.errors += u64::from(matches!(finished, Some((_, Err(errno))) if errno != Errno::NotSupported));
         finished.or_else(|| self.probes.as_mut()?.next_finished(now))
     }
 

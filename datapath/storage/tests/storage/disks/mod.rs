@@ -69,6 +69,20 @@ fn requests_wait_for_a_home_and_fail_when_none_comes_in_time() {
     served.succeeds(&["read -P 1 0 1M", "write -P 2 0 4k", "read -P 2 0 4k"]);
 }
 
+/// `mkfs` and `qemu-img` ask for fast zeroing, and write zeros if the array has none. The directors would report a counted
+/// error as a failing disk.
+#[test]
+fn declined_fast_zeroing_is_not_counted_as_an_error() {
+    let mut world = World::new(19, &[(0, "disk", SIZE)]);
+    let vhba = world.vhba_at(1);
+    let served = world.serve(&vhba, 0);
+    let (_, text) = served.io(&["write -z -n 0 1M"]);
+    assert!(text.contains("not supported"), "{text}");
+    served.succeeds(&["write 0 4k"]);
+    until("the counts of the write", || (vhba.counts().written_octets > 0).then_some(()));
+    assert_eq!(vhba.counts().errors, 0);
+}
+
 /// The vHBA's thread reads the requests of a client that sends one at a time, and the client's own thread the others.
 #[test]
 fn clients_change_between_shallow_and_deep_queues_and_leave() {
