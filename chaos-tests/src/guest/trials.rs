@@ -127,7 +127,8 @@ impl Trial {
         let start = Instant::now();
         let status = guest.run(&line, self.patience, &mut print)?;
         println!("-- {tests}: status {status}, {} s", start.elapsed().as_secs());
-        guest.save_logs(self.name())?;
+        // One test runs on several sets of rails, and each run must keep its own logs.
+        guest.save_logs(&format!("{}{verbs}", self.name()))?;
         Ok(status == 0)
     }
 }
