@@ -60,7 +60,7 @@ pub struct DirectorConfig {
     pub path: PathBuf,
 }
 
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct InitialDirector {
     pub name: Name,
@@ -188,6 +188,16 @@ impl DirectorConfig {
     /// This director's own entry.
     pub fn own(&self) -> Option<&InitialDirector> {
         self.directors.iter().find(|it| it.name == self.name)
+    }
+
+    /// Takes the entries that `director join` has appended to the file while this director waited for the CA.
+    pub fn reload_directors(&mut self) {
+        if self.path.is_file()
+            && let Ok(current) = super::load_director(&self.path)
+            && current.directors.starts_with(&self.directors)
+        {
+            self.directors = current.directors;
+        }
     }
 
     /// The cluster may have given other names to directors since the file was written: those are followed, by the directors' ids.

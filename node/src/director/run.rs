@@ -65,6 +65,7 @@ async fn run_until_told(mut config: DirectorConfig) -> Result<(), DirectorError>
     let store = open_store(&config, own.id)?;
     let is_new = store.last == 0 && store.view.read().cluster().is_none();
     let security = systemd::waiting_for("the cluster's CA", wait_for_keys(&config, is_new)).await?;
+    config.reload_directors();
     let dial = security.dial();
     let (store, stays) =
         systemd::waiting_for("other directors", with_newest_state(&config, &dial, own.id, store)).await?;

@@ -35,12 +35,8 @@ impl Machine {
         if self.rails.a.is_ipv6() || directors.iter().any(|it| it.api.starts_with('[')) {
             text += "\n[listen]\napi = \"[::]\"\nmetrics = \"[::]\"\n";
         }
-        text += "\n# The directors when this one was set up. It learns of later ones from the cluster, but needs them here\n\
-            # to rejoin with an empty or outdated store.";
-        for it in directors {
-            let (role, api) = (format!("{:?}", it.role).to_lowercase(), toml::Value::from(it.api.as_str()));
-            text += &format!("{}id = {}\nrole = \"{role}\"\napi = {api}\n", entry(&it.name, it.rails()), it.id);
-        }
+        text += "\n# The directors to contact with an empty store. Later ones are learned from the cluster.";
+        text.extend(directors.iter().map(full_entry));
         Ok(text + SECURITY)
     }
 
@@ -92,8 +88,53 @@ fn entry(name: &Name, RailAddresses { a, b }: RailAddresses) -> String {
     format!("\n[[directors]]\nname = \"{name}\"\nrail_a = \"{a}\"\nrail_b = \"{b}\"\n")
 }
 
+/// An entry in a director's file.
+fn full_entry(director: &InitialDirector) -> String {
+    let role = format!("{:?}", director.role).to_lowercase();
+    let api = toml::Value::from(director.api.as_str());
+    format!("{}id = {}\nrole = \"{role}\"\napi = {api}\n", entry(&director.name, director.rails()), director.id)
+}
+
+/// The entries to append for the cluster's `members` that are not `listed`. A member is left out if an entry has its name,
+/// its ID or one of its addresses, because the file would then be invalid.
+pub fn missing_entries(listed: &[InitialDirector], members: &[InitialDirector]) -> String {
+    let is_missing = |member: &&InitialDirector| {
+        let addresses = [member.rail_a, member.rail_b];
+        listed.iter().all(|entry| {
+            let shares_address = addresses.contains(&entry.rail_a) || addresses.contains(&entry.rail_b);
+            entry.name != member.name && entry.id != member.id && !shares_address
+        })
+    };
+    members.iter().filter(is_missing).map(full_entry).collect()
+}
+
 fn directory(key: &str, path: &Path) -> Result<String, JoinError> {
     config::check_path(key, Some(path)).map_err(|it| JoinError::Unfit(it.problem))?;
     let path = std::path::absolute(path).map_err(cannot("find", path))?;
     Ok(format!("{key} = {}\n", toml::Value::from(path.display().to_string())))
+}
+
+#[cfg(test)]
+mod tests {
+    use twinrail_proto::domain::DirectorRole;
+
+    use super::*;
+
+    fn director(name: &str, id: u64, host: u8) -> InitialDirector {
+        InitialDirector {
+            name: Name::new(name).unwrap(),
+            id,
+            role: DirectorRole::Active,
+            rail_a: [10, 71, 1, host].into(),
+            rail_b: [10, 72, 1, host].into(),
+            api: format!("{name}:7400"),
+        }
+    }
+
+    #[test]
+    fn renamed_replaced_and_renumbered_directors_are_not_listed_twice() {
+        let listed = [director("d1", 1, 1), director("d2", 2, 2), director("d3", 3, 3)];
+        let members = [director("new", 1, 11), director("d2", 4, 12), director("d5", 5, 3), director("d6", 6, 6)];
+        assert_eq!(missing_entries(&listed, &members), full_entry(&members[3]));
+    }
 }

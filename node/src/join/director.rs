@@ -7,9 +7,10 @@ use clap::Args;
 use futures::future::LocalBoxFuture;
 use twinrail_security::{Authorities, Authority, Kind, files};
 
+use super::config_file::missing_entries;
 use super::new_director::Joining;
-use super::redeem::{JoinError, TokenSource};
-use crate::config::{DirectorConfig, load_director};
+use super::redeem::{JoinError, TokenSource, cannot};
+use crate::config::{self, DirectorConfig, InitialDirector, load_director};
 use crate::director::{Membership, director_with_another_ca, membership};
 
 #[derive(Args)]
@@ -53,7 +54,12 @@ pub fn join_director(arguments: DirectorJoin) -> LocalBoxFuture<'static, Result<
         }
         files::check_writable(&folder)?;
         let had_one = folder.join(files::CA_KEY).exists();
-        let authority = Authority::from_secret_pem(&given.redeem(Default::default()).await?.authority)?;
+        let answer = given.redeem(Default::default()).await?;
+        let authority = Authority::from_secret_pem(&answer.authority)?;
+        // Before the CA is written: a director that waits for the CA then reads the list again.
+        if let Err(error) = list_members(&config, &answer.directors) {
+            eprintln!("warning: cannot complete [[directors]]: {error}. Correct that list, and restart this director");
+        }
         Authorities::from(Arc::new(authority)).write(&folder)?;
         let next = if had_one {
             "Restart the director"
@@ -62,6 +68,21 @@ pub fn join_director(arguments: DirectorJoin) -> LocalBoxFuture<'static, Result<
         };
         Ok(format!("{} now contains the CA of cluster {}. {next}", folder.display(), config.cluster))
     })
+}
+
+/// Adds the directors that joined after this one to its configuration. With an empty store, it knows only the listed
+/// ones, and could not rejoin a cluster that was recovered on another. Directors older than 0.4 send no `members`.
+fn list_members(config: &DirectorConfig, members: &str) -> Result<(), JoinError> {
+    let members: Vec<InitialDirector> = serde_json::from_str(members).unwrap_or_default();
+    let missing = missing_entries(&config.directors, &members);
+    let path = &config.path;
+    let completed = config::parse_director(path, &(config::read(path)? + &missing))?;
+    super::server::append(path, &missing).map_err(cannot("write", path))?;
+    let is_listed = |member: &InitialDirector| completed.directors.iter().any(|entry| entry.rails() == member.rails());
+    match members.iter().find(|member| !is_listed(member)) {
+        Some(moved) => Err(JoinError::Unfit(format!("the entry of director {} has outdated addresses", moved.name))),
+        None => Ok(()),
+    }
 }
 
 /// Creates the CA of a cluster that has so far run without security.

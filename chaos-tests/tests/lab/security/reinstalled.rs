@@ -44,6 +44,30 @@ fn a_reinstalled_first_director_asks_for_a_token_and_joins_the_recovered_cluster
     })
 }
 
+/// `director init` and `director join` list only the directors that exist at the time.
+#[test]
+fn directors_rejoin_a_cluster_that_was_recovered_on_a_director_that_they_do_not_list() -> Result<()> {
+    in_lab(Layout::with_servers(0).calm(), |lab| {
+        bootstrap(lab)?;
+        ["d1", "d2"].into_iter().try_for_each(|name| lose_store(lab, name))?;
+        for (name, listed) in [("d1", 1), ("d2", 2)] {
+            lab.start_with(name, |file| {
+                file["security"] = toml::Table::new().into();
+                file.insert("join".to_owned(), true.into());
+                file["directors"].as_array_mut().expect("a list").truncate(listed);
+            })?;
+            says(lab, name, "does not have the cluster's CA")?;
+        }
+        lab.stop("d3")?;
+        let cli = lab.cli("d3")?;
+        cli.run(&format!("cluster recover --config {} --yes", configuration(lab, "d3")))?;
+        start(lab, "d3")?;
+        cli.wait_for_cluster(ELECTS_WITHIN, |cluster| cluster.leader() == "d3")?;
+        ["d1", "d2"].into_iter().try_for_each(|name| join_director(lab, name, "d3").map(drop))?;
+        all_vote(&cli)
+    })
+}
+
 /// Ends with "One director has lost its store" in the manual.
 #[test]
 fn members_refuse_the_ca_of_an_isolated_director_and_it_takes_theirs() -> Result<()> {

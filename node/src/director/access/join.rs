@@ -7,7 +7,7 @@ use tonic::{Request, Response, Status};
 use twinrail_proto::domain::{CaStep, Name};
 use twinrail_proto::grpc::internal::v1::join_service_server::JoinService;
 use twinrail_proto::grpc::internal::v1::{EnrolRequest, EnrolResponse, JoinRequest, JoinResponse};
-use twinrail_raft_store::state::Operation;
+use twinrail_raft_store::state::{Operation, State};
 use twinrail_security::{Kind, PublicKey, Seconds, TOKEN_LIFETIME, Token, now};
 
 use super::caller::{Caller, Proof};
@@ -108,8 +108,12 @@ impl JoinEndpoint {
                 "the user who created this token is no longer authorized: {denial}"
             )));
         }
-        let registered =
-            if entry.is_empty() { Ok(String::new()) } else { self.register(&token.principal.name, entry).await };
+        let registered = if entry.is_empty() {
+            // A configured director must be able to fetch the CA without a quorum.
+            Ok(entries(&self.cluster.core().state.read()))
+        } else {
+            self.register(&token.principal.name, entry).await
+        };
         let directors = registered.map_err(|error| {
             keys.unspent_tokens.lock().insert(token.id, (ends, maker));
             Status::permission_denied(format!("cannot register the director: {error}"))
@@ -148,9 +152,14 @@ impl JoinEndpoint {
             }
         }
         let state = self.cluster.read(false, deadline).await?;
-        let entries: Vec<InitialDirector> = state.directors().values().map(|it| (&it.value).into()).collect();
-        Ok(serde_json::to_string(&entries).expect("an entry is plain data"))
+        Ok(entries(&state))
     }
+}
+
+/// The `[[directors]]` entries of all directors, as JSON.
+fn entries(state: &State) -> String {
+    let entries: Vec<InitialDirector> = state.directors().values().map(|it| (&it.value).into()).collect();
+    serde_json::to_string(&entries).expect("an entry is plain data")
 }
 
 #[tonic::async_trait]
