@@ -3,6 +3,7 @@
 use std::process::Command;
 
 use anyhow::{Result, ensure};
+use twinrail_chaos_tests::lab::scenario::network_lines;
 use twinrail_chaos_tests::lab::{Layout, shell};
 use twinrail_proto::domain::DirectorRole;
 
@@ -34,5 +35,22 @@ fn doctor_finds_a_firewall_and_a_low_mtu_and_the_bundle_has_no_secrets() -> Resu
         }
         ensure!(!content.contains(SECRET) && !content.contains("PRIVATE KEY"), "the bundle has a secret");
         cli.must_fail(&bundle, "exists").map(drop)
+    })
+}
+
+#[test]
+fn the_production_checks_name_what_a_single_director_lacks() -> Result<()> {
+    in_lab(Layout::of(&[("d1", DirectorRole::Active)], 0).calm(), |lab| {
+        let cli = lab.start_cluster()?;
+        cli.run_all(network_lines())?;
+        let doctor = format!("doctor --production --config {}/d1.toml", lab.run_dir().display());
+        let report = cli.run(&doctor)?;
+        for expected in ["cannot lose a director", "traffic stops if the quorum is lost", "cannot fail over: prod"] {
+            ensure!(report.contains(expected), "{expected:?} is missing from:\n{report}");
+        }
+        lab.stop("d1")?;
+        let report = lab.script("d1", &format!("! {} {doctor}", cli.program().display()))?;
+        ensure!(report.contains("cannot ask the local director"), "{report}");
+        Ok(())
     })
 }

@@ -63,7 +63,7 @@ pub fn write(path: Option<PathBuf>, configs: &Configs, options: &Options) -> io:
 fn machine(configs: &Configs) -> Vec<Entry> {
     let mut entries = SYSTEM.map(|(name, line)| (format!("{name}.txt"), run_line(line))).to_vec();
     entries.push(("version.txt".to_owned(), Ok(crate::VERSION.to_owned())));
-    entries.push(("doctor.txt".to_owned(), Ok(doctor::render(&doctor::examine(configs)))));
+    entries.push(("doctor.txt".to_owned(), Ok(doctor::examine(configs).render())));
     for path in configs.paths() {
         entries.push((path.file_name().unwrap_or("config".as_ref()).display().to_string(), settings(&path)));
         if let Ok(director) = config::load_director(&path) {

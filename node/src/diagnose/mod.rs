@@ -1,8 +1,12 @@
 //! The commands that examine this machine: `check-config`, `doctor` and `support-bundle`.
 
 mod bundle;
+mod cluster;
 mod doctor;
+mod findings;
 mod machine;
+mod production;
+mod redundancy;
 
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -12,7 +16,6 @@ use serde_json::json;
 use twinrail_cli::{Format, Options, say};
 use twinrail_raft_store::state::Vocabulary;
 
-use self::doctor::Status;
 use self::machine::Configs;
 use crate::config;
 
@@ -29,7 +32,13 @@ pub enum Diagnose {
     ///
     /// The checks cover the kernel, permissions, ports, MTUs, the clock and NetworkManager. Run this as root; it is safe
     /// while Twinrail runs. The exit status is 1 if a check reports an error.
-    Doctor(Configs),
+    Doctor {
+        /// Also check the items of the production checklist. On a director, this includes the whole cluster's redundancy.
+        #[arg(long)]
+        production: bool,
+        #[command(flatten)]
+        configs: Configs,
+    },
     /// Write this machine's logs and settings, and the cluster's status, to one archive.
     ///
     /// The archive contains names, addresses and the audit trail, but no keys, tokens or CHAP secrets. Run this as root
@@ -46,9 +55,12 @@ impl Diagnose {
     pub fn run(self, options: &Options) -> std::io::Result<ExitCode> {
         let (is_good, json, text) = match self {
             Self::CheckConfig { file } => check_config(&file)?,
-            Self::Doctor(configs) => {
-                let findings = doctor::examine(&configs);
-                (findings.iter().all(|it| it.status != Status::Error), json!(findings), doctor::render(&findings))
+            Self::Doctor { production, configs } => {
+                let mut findings = doctor::examine(&configs);
+                if production {
+                    production::examine(&configs, &mut findings);
+                }
+                (!findings.has_errors(), json!(findings), findings.render())
             }
             Self::SupportBundle { file, configs } => {
                 let file = bundle::write(file, &configs, options)?.display().to_string();
