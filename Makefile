@@ -13,7 +13,7 @@ help:
 	@echo 'make demo            run three directors and servers with real traffic, and cut their power; under 90 s after the build'
 	@echo 'make demo STAY=1     keep the lab running after the demo, until Ctrl-C'
 	@echo 'make test            run the linters and the regular tests; TEST="lab power_cuts::" selects tests'
-	@echo 'make test-long       run the slow tests: more faults, RDMA rails, the test tools and cargo doc'
+	@echo 'make test-long       run the slow tests that have not passed yet for these files; STEPS="sim guest-*" selects steps'
 	@echo 'make test-share      run the share of the ignored tests that CI runs for this commit; SHARE=3 selects another'
 	@echo 'make list-share      print the tests of that share without running them; COMMIT=main, SHARE=3 or SHARE=all'
 	@echo 'make release         build optimised test binaries in target/release'
@@ -51,7 +51,7 @@ test-long: deps deb-packages
 	@chaos-tests/scripts/deps containers
 	@chaos-tests/scripts/deps postgresql
 	@chaos-tests/scripts/deps diskless
-	@chaos-tests/scripts/test-long
+	@STEPS='$(STEPS)' chaos-tests/scripts/test-long
 
 test-share: deps
 	@SHARE='$(SHARE)' COMMIT='$(COMMIT)' chaos-tests/scripts/test-share
