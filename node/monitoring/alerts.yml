@@ -1,5 +1,6 @@
 # Prometheus alerting rules for Twinrail; list this file in `rule_files`. Name the scrape job `twinrail`. With several
 # clusters, give each target a `cluster` label. Critical alerts should page; warnings can wait for working hours.
+# docs/how-to/runbook.md has an entry for each alert.
 groups:
   - name: twinrail
     rules:

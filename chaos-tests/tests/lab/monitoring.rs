@@ -132,6 +132,16 @@ fn each_problem_has_one_alert() -> Result<()> {
     Ok(())
 }
 
+#[test]
+fn each_alert_has_an_entry_in_the_runbook() -> Result<()> {
+    let alerts = read("alerts.yml")?;
+    let runbook = read("../../docs/how-to/runbook.md")?;
+    let names: BTreeSet<&str> = alerts.lines().filter_map(|line| line.trim().strip_prefix("- alert: ")).collect();
+    let entries: BTreeSet<&str> = runbook.lines().filter_map(|line| line.strip_prefix("### ")).collect();
+    assert_eq!(names, entries);
+    Ok(())
+}
+
 /// The metrics that a text names.
 fn metrics(text: &str) -> Vec<String> {
     let words = text.split(|c: char| !c.is_ascii_alphanumeric() && c != '_');

@@ -9,7 +9,7 @@ use anyhow::{Context, Result};
 use twinrail_chaos_tests::lab::scenario::wait_until;
 use twinrail_chaos_tests::lab::{Lab, Process, shell};
 
-use super::{SOURCE, machines, shell_blocks};
+use super::{SOURCE, example};
 
 /// Shorter than systemd's default stop timeout, so that a shutdown that hangs fails the test.
 const PATIENCE: Duration = Duration::from_secs(60);
@@ -23,12 +23,12 @@ pub fn run_page(lab: &Lab, page: &str) -> Result<()> {
     for name in lab.layout.directors_and_servers() {
         containers.insert(name.clone(), Container::create(lab, &name, image.trim().as_ref())?);
     }
-    for block in shell_blocks(page)? {
-        for machine in machines(block).context("a block names no machine")? {
+    for example in example::all(page)? {
+        for machine in example.machines()? {
             let container = containers.get_mut(machine).context("no such machine")?;
-            match block.ends_with("\nreboot\n") {
+            match example.script.ends_with("\nreboot\n") {
                 true => container.reboot(lab)?,
-                false => print!("{}", container.run(block)?),
+                false => print!("{}", example.run(|script| container.run(script))?),
             }
         }
     }

@@ -1,6 +1,7 @@
 //! Runs the commands in the manual. A shell block that begins with `# On d1, d2` runs on those machines of the lab.
 
 mod container;
+mod example;
 mod packages;
 mod postgresql;
 
@@ -20,17 +21,20 @@ const SOURCE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
 /// Ends a block that waits forever, such as a loop that polls for a director that did not start.
 const BLOCK_TIMEOUT: &str = "180s";
 
+/// The blocks of these guides that name a machine run in this order, on the cluster that Getting started has built.
+const GUIDES: [&str; 6] = ["profiles", "monitoring", "changes", "production", "operations", "problems"];
+
 /// `machine.sh` replaces apt-get, systemd and scp.
 #[test]
 fn getting_started_leads_to_a_secure_cluster_a_vnic_and_a_mounted_disk() -> Result<()> {
     let page = read_page("getting-started.md")?;
+    let guides = GUIDES.iter().map(|name| read_page(&format!("how-to/{name}.md"))).collect::<Result<String>>()?;
     in_lab(Layout { san: true, ..Layout::with_servers(1) }, |lab| {
         let array = array_for(lab, &page, 16)?;
-        for block in shell_blocks(&page)? {
-            // `machine.sh` sets `N` for each director, as the reader does.
-            let script = include_str!("machine.sh").to_owned() + block;
-            for machine in machines(block).with_context(|| format!("this block names no machine:\n{block}"))? {
-                run(lab, Some(machine), &script)?;
+        for example in example::all(&page)?.into_iter().chain(example::with_machines(&guides)) {
+            for machine in example.machines()? {
+                // `machine.sh` sets `N` for each director, as the reader does.
+                example.run(|script| run(lab, Some(machine), &(include_str!("machine.sh").to_owned() + script)))?;
             }
         }
         let metrics = lab.metrics("d1")?;
@@ -64,9 +68,10 @@ fn check_api_clients(is_selected: fn(&str) -> bool, lint: &str, expected: &[&str
         lab.start_directors()?;
         let text = text.replace("/run/twinrail/api.sock", &socket(lab.run_dir(), "d1").to_string_lossy());
         let mut output = String::new();
-        for block in shell_blocks(&text)? {
-            let script = format!("twinrail() {{ \"$BINARY\" \"$@\"; }}\n{block}");
-            output += &run(lab, machines(block).and_then(|mut it| it.next()), &script)?;
+        for example in example::all(&text)? {
+            let machine = example.machines().ok().map(|machines| machines[0]);
+            let shell = |script: &str| run(lab, machine, &format!("twinrail() {{ \"$BINARY\" \"$@\"; }}\n{script}"));
+            output += &example.run(shell)?;
         }
         ensure!(expected.iter().all(|it| output.contains(it)), "expected {expected:?} in:\n{output}");
         run(lab, None, &format!("exec >&2; {lint}")).map(drop)
@@ -83,16 +88,6 @@ fn array_for(lab: &Lab, page: &str, mebibytes: u64) -> Result<Array> {
 
 fn read_page(name: &str) -> Result<String> {
     std::fs::read_to_string(format!("{SOURCE}/docs/{name}")).with_context(|| format!("cannot read {name}"))
-}
-
-/// A block in another language is an error, so that no block goes untested.
-fn shell_blocks(text: &str) -> Result<Vec<&str>> {
-    let blocks = text.split("```").skip(1).step_by(2);
-    blocks.map(|it| it.strip_prefix("sh\n").with_context(|| format!("not a shell block:\n{it}"))).collect()
-}
-
-fn machines(block: &str) -> Option<impl Iterator<Item = &str>> {
-    Some(block.lines().next()?.strip_prefix("# On ")?.split(", "))
 }
 
 /// Runs a script in the lab's directory. Without a machine it runs on the host, where Go can download modules.
