@@ -28,7 +28,7 @@ impl Api {
         let key = key.filter(|(key, is_approved)| *is_approved || self.cluster.waiting_machines().contains_key(key));
         let Some((key, _)) = key else {
             return Err(status::of_call(CallError::InvalidTarget(
-                "no machine with this key is waiting; copy the whole key from `twinrail server list-waiting`"
+                "no machine with this key is waiting; compare the whole key with the one on the machine's console"
                     .to_owned(),
             )));
         };

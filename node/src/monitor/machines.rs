@@ -89,7 +89,13 @@ pub fn check_servers(state: &State, observed: &Observed, findings: &mut Findings
             findings.add(Severity::Warning, &subject, cause.reason(), &cause.text);
         }
         for profile in state.profiles_on(name) {
-            findings.add(Severity::Critical, &subject, cause.reason(), &cause.text).affects(profile);
+            let finding = findings.add(Severity::Critical, &subject, cause.reason(), &cause.text).affects(profile);
+            if profile.boots() {
+                finding.next_step = Some(format!(
+                    "A diskless server is silent while it starts a kernel. If this lasts, check the console, the power \
+                     and the rails of {name}."
+                ));
+            }
         }
     }
 }

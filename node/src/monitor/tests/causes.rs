@@ -5,7 +5,7 @@ use twinrail_proto::domain::{AdapterId, Rail, ResourceKind};
 use twinrail_proto::grpc::v1::Reason;
 
 use super::list::settled;
-use super::{cluster, healthy, key, name};
+use super::{cluster, deploy, healthy, key, name};
 use crate::monitor::detect;
 use crate::monitor::disks::DiskWatch;
 use crate::monitor::observed::*;
@@ -152,4 +152,20 @@ fn counters_reveal_a_disk_that_fails_or_hangs() {
         let faults = watch.update(&observed, Moment::from_millis(seconds * 1000));
         assert_eq!(faults.get(&VHBAS[0]).map(Cause::reason), expected, "after {seconds} s");
     }
+}
+
+#[test]
+fn a_boot_is_reported_as_a_start_and_not_as_a_fault() {
+    let mut state = cluster();
+    deploy(&mut state, "os", 3);
+    let mut observed = healthy(&state);
+    let report = observed.servers.get_mut(&name("s1")).unwrap().profiles.get_mut(&name("os")).unwrap();
+    report.application = Application::Busy { step: "start".to_owned(), waits_for: None };
+    report.warnings.push(Cause::new(Reason::CheckFailed, "systemd is not running"));
+    assert_eq!(settled(&detect(&state, &observed)), ["Critical profiles/os ProfileUnavailable os"]);
+
+    observed.servers.remove(&name("s1"));
+    let causes = detect(&state, &observed).into_causes();
+    let advice: Vec<&str> = causes.values().filter_map(|finding| finding.next_step.as_deref()).collect();
+    assert!(matches!(advice[..], [step] if step.contains("while it starts a kernel")), "{advice:?}");
 }

@@ -69,23 +69,25 @@ fn cluster_at(Vocabulary(level): Vocabulary) -> State {
     state
 }
 
-/// The home of both adapters is the director with this number.
+/// The home of both adapters is d1 for an odd number, and d2 for an even one. The profile `os` boots from its LUN.
 fn deploy(state: &mut State, profile: &str, number: u64) {
+    let boots = profile == OS_SERVICE;
+    let luns = LunChoice { boot: boots.then(|| LunNumber::new(1).unwrap()), ..LunChoice::default() };
+    let service = name(if boots { OS_SERVICE } else { "web" });
     let mac = MacSource::Fixed(MacAddress::from_u64(0x0200_0000_0000 + number).unwrap());
     let [wwpn, wwnn] = [0, 8].map(|offset| Wwn::new((5 << 60) + number + offset).unwrap());
-    let vhba =
-        VhbaSpec { san: name("fast"), qos: None, wwn: WwnSource::Fixed { wwpn, wwnn }, luns: Default::default() };
+    let vhba = VhbaSpec { san: name("fast"), qos: None, wwn: WwnSource::Fixed { wwpn, wwnn }, luns };
     let spec = ProfileSpec {
         vnics: [(name(profile), VnicSpec::new(VnicSettings::on(name("prod")), mac))].into(),
         vhbas: [(name("hba0"), vhba)].into(),
-        application: Application { service: Some(name("web")), ..Application::default() },
+        application: Application { service: Some(service), ..Application::default() },
         ..ProfileSpec::default()
     };
     apply(state, Operation::CreateProfile { name: name(profile), spec });
     let home = |adapter: Adapter<'_>| HomeMove {
         adapter: adapter.id,
         expected: adapter.home.epoch,
-        to: Some(name(&format!("d{number}"))),
+        to: Some(name(&format!("d{}", 2 - number % 2))),
         successors: vec![name("d3")],
     };
     let homes = state.profiles()[&name(profile)].value.adapters().map(home).collect();
