@@ -30,9 +30,12 @@ impl Runner {
             let has_path = self.path_table.borrow().alive(&Machine::Director(director.clone()));
             let is_reachable = has_path && session.is_ok();
             self.consents.set_reachable(director, is_reachable, clock::now());
+            // A director whose paths return without its session stays unreachable. The answer to an earlier probe says
+            // nothing about the next loss of those paths.
+            let has_lost_last_path = !has_path && changes.iter().any(|(changed, _)| changed == director);
             if is_reachable {
                 self.probes.remove(director);
-            } else if self.consents.needs_probe(director) {
+            } else if has_lost_last_path || self.consents.needs_probe(director) {
                 self.probe(director);
             }
         }
