@@ -57,7 +57,7 @@ pub fn join_director(arguments: DirectorJoin) -> LocalBoxFuture<'static, Result<
         let answer = given.redeem(Default::default()).await?;
         let authority = Authority::from_secret_pem(&answer.authority)?;
         // Before the CA is written: a director that waits for the CA then reads the list again.
-        if let Err(error) = list_members(&config, &answer.directors) {
+        if let Err(error) = complete_director_list(&config, &answer.directors) {
             eprintln!("warning: cannot complete [[directors]]: {error}. Correct that list, and restart this director");
         }
         Authorities::from(Arc::new(authority)).write(&folder)?;
@@ -72,7 +72,7 @@ pub fn join_director(arguments: DirectorJoin) -> LocalBoxFuture<'static, Result<
 
 /// Adds the directors that joined after this one to its configuration. With an empty store, it knows only the listed
 /// ones, and could not rejoin a cluster that was recovered on another. Directors older than 0.4 send no `members`.
-fn list_members(config: &DirectorConfig, members: &str) -> Result<(), JoinError> {
+fn complete_director_list(config: &DirectorConfig, members: &str) -> Result<(), JoinError> {
     let members: Vec<InitialDirector> = serde_json::from_str(members).unwrap_or_default();
     let missing = missing_entries(&config.directors, &members);
     let path = &config.path;
