@@ -8,6 +8,8 @@ use std::sync::mpsc::{RecvTimeoutError, SyncSender, sync_channel};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
+use super::flush::flush;
+
 const LOOK_EVERY: Duration = Duration::from_millis(500);
 
 /// Dropping it ends the thread.
@@ -21,7 +23,7 @@ impl ErrorWatch {
             while dropped.recv_timeout(LOOK_EVERY) == Err(RecvTimeoutError::Timeout) {
                 if config.global_error().is_err() {
                     // The woken writer reports the error.
-                    _ = database.flush();
+                    _ = flush(&database);
                 }
             }
         };

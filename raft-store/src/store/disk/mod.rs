@@ -19,6 +19,7 @@
 mod chaos;
 pub(super) mod durable;
 mod error_watch;
+mod flush;
 mod mark;
 mod sled_disk;
 

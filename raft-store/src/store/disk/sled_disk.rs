@@ -28,6 +28,7 @@ use parking_lot::Mutex;
 
 use super::durable::{self, io_error};
 use super::error_watch::ErrorWatch;
+use super::flush::flush;
 use super::mark::Mark;
 use super::{Change, Disk, RESERVED_KEYS, Record};
 use crate::store::StoreError;
@@ -135,11 +136,8 @@ impl Disk for SledDisk {
         let mut writer = self.writer.lock();
         let number = writer.number + 1;
         let pieces = writer.pieces(changes, number);
-        let write = |piece| self.tree.apply_batch(piece).and_then(|()| self.database.flush());
-        pieces
-            .into_iter()
-            .try_for_each(|piece| write(piece).map(drop))
-            .map_err(|error| sled_error(&self.path, "write a batch", error))?;
+        let write = |piece| self.tree.apply_batch(piece).and_then(|()| flush(&self.database));
+        pieces.into_iter().try_for_each(write).map_err(|error| sled_error(&self.path, "write a batch", error))?;
         self.database_file.sync_data().map_err(io_error("sync the database", &self.path))?;
         writer.number = number;
         writer.advance_mark(&self.path)
