@@ -138,9 +138,9 @@ impl Deployed<'_> {
             let text = format!("{} has failed{outlook}: {}", place(), cause.text);
             findings.add(Critical, &self.subject(), cause.reason(), text).affects(self.profile);
         }
-        // A system fails its check throughout its boot. `ProfileUnavailable` reports that time.
-        let is_booting = self.profile.boots() && matches!(report.application, Application::Busy { .. });
-        for warning in report.warnings.iter().filter(|warning| !is_booting || warning.reason() != Reason::CheckFailed) {
+        // A service fails its check until it has started. `ProfileUnavailable` reports that time if it is long.
+        let is_busy = matches!(report.application, Application::Busy { .. });
+        for warning in report.warnings.iter().filter(|warning| !is_busy || warning.reason() != Reason::CheckFailed) {
             // The agent tolerates a few failed checks before it acts, but the service's clients already see them.
             let severity =
                 if warning.reason() == Reason::CheckFailed { Critical } else { severity_of(warning.reason()) };

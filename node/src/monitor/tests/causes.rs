@@ -155,15 +155,25 @@ fn counters_reveal_a_disk_that_fails_or_hangs() {
 }
 
 #[test]
-fn a_boot_is_reported_as_a_start_and_not_as_a_fault() {
+fn a_failed_check_is_a_fault_only_after_the_start() {
+    let state = cluster();
+    let problems = |application| {
+        let mut observed = healthy(&state);
+        let report = observed.servers.get_mut(&name("s1")).unwrap().profiles.get_mut(&name("a")).unwrap();
+        report.application = application;
+        report.warnings.push(Cause::new(Reason::CheckFailed, "connection refused"));
+        settled(&detect(&state, &observed))
+    };
+    let starting = Application::Busy { step: "start".to_owned(), waits_for: None };
+    assert_eq!(problems(starting), ["Critical profiles/a ProfileUnavailable a"]);
+    assert_eq!(problems(Application::Ready), ["Critical profiles/a CheckFailed a"]);
+}
+
+#[test]
+fn a_silent_diskless_server_may_be_booting() {
     let mut state = cluster();
     deploy(&mut state, "os", 3);
     let mut observed = healthy(&state);
-    let report = observed.servers.get_mut(&name("s1")).unwrap().profiles.get_mut(&name("os")).unwrap();
-    report.application = Application::Busy { step: "start".to_owned(), waits_for: None };
-    report.warnings.push(Cause::new(Reason::CheckFailed, "systemd is not running"));
-    assert_eq!(settled(&detect(&state, &observed)), ["Critical profiles/os ProfileUnavailable os"]);
-
     observed.servers.remove(&name("s1"));
     let causes = detect(&state, &observed).into_causes();
     let advice: Vec<&str> = causes.values().filter_map(|finding| finding.next_step.as_deref()).collect();
