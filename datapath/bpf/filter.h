@@ -180,7 +180,9 @@ static __always_inline bool load_ethernet(struct __sk_buff *skb, struct scratch 
 }
 
 // Why the filter with this number drops the frame; CAUSES if it does not. A filter that is missing allows nothing.
-static __noinline enum cause apply_filter(struct __sk_buff *skb, __u32 number, enum direction direction)
+//
+// The verifier checks a global function once, but a static one again for each path that calls it, which took a second.
+__noinline enum cause apply_filter(struct __sk_buff *skb, __u32 number, enum direction direction)
 {
 	__u32 zero = 0;
 	struct filter *filter = bpf_map_lookup_elem(&filters, &number);
