@@ -15,7 +15,8 @@ use twinrail_chaos_tests::lab::{Cli, Lab, Layout, remnants, sick};
 use twinrail_chaos_tests::measure::clock::{self, milliseconds};
 use twinrail_proto::domain::DirectorRole::Active;
 
-use crate::harness::{for_sites, in_lab, with_cards};
+use crate::harness::{for_sites, for_sites_in, in_lab, with_cards};
+use crate::recovery::signal;
 
 const WITHIN: Duration = Duration::from_secs(20);
 
@@ -31,7 +32,8 @@ fn one_director_of_three_keeps_all_traffic() -> Result<()> {
                 lost.iter().try_for_each(|director| lab.power_cut(director).map(drop))
             })?;
             the_status_shows_the_grace(&scenario.cli()?)?;
-            scenario.lab.cli("s1")?.run("server wait --timeout 20s")?;
+            let on_server = scenario.lab.cli("s1")?.run("server wait --timeout 20s")?;
+            ensure!(on_server.contains("(served by "), "no stand-in is named: {on_server}");
             continues(scenario, load, "the agent restarts", |lab| lab.kill("s1").and_then(|()| lab.start("s1")))?;
             continues(scenario, load, "the quorum returns", |lab| {
                 lost.iter().try_for_each(|director| lab.power_on(director))?;
@@ -86,6 +88,28 @@ fn without_a_grace_the_server_reports_the_lost_quorum() -> Result<()> {
         })?;
         lab.heal()?;
         on_server.run("server wait --timeout 60s").map(drop)
+    })
+}
+
+#[test]
+fn a_crashed_service_is_restarted_without_a_quorum() -> Result<()> {
+    let pair = Layout { control_groups: true, ..Layout::of(&[("d1", Active), ("d2", Active)], 1) };
+    for_sites_in(pair, |lab, cli, array| {
+        let site = Site::create(cli, array, "shop")?.format()?;
+        // Without a spare, it needs no permit, so no director confirms regularly that it may run.
+        cli.run("profile update shop --on-failure restart --on-server-loss stay --quorum-grace 1h")?;
+        cli.run("profile deploy shop --server s1")?;
+        lab.wait_for_grace(1)?;
+        lab.power_cut("d2")?;
+        lab.cli("d1")?.wait_until("cluster show", WITHIN, has_lost_quorum)?;
+        // By then, the agent would have reported an outage.
+        std::thread::sleep(Duration::from_secs(10));
+        let on_server = lab.cli("s1")?;
+        on_server.wait_until("server status", WITHIN, |status| {
+            status["applications"][0]["state"] == "APPLICATION_STATE_RUNNING"
+        })?;
+        signal(lab, "s1", "KILL")?;
+        site.wait_for_starts(lab, &["s1", "s1"])
     })
 }
 

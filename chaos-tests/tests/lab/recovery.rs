@@ -173,6 +173,7 @@ fn is_uncovered(cli: &Cli, cause: &str) -> Result<()> {
     Ok(())
 }
 
-fn signal(lab: &Lab, server: &str, signal: &str) -> Result<()> {
+/// Sends a signal to the service of the profile `shop`.
+pub fn signal(lab: &Lab, server: &str, signal: &str) -> Result<()> {
     lab.script(server, &format!("kill -{signal} $(cat {}/{server}/disks/shop.pid)", lab.run_dir().display())).map(drop)
 }

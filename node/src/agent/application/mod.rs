@@ -168,7 +168,7 @@ impl Applications {
     pub fn assign(&mut self, plans: Plans, rails: Vec<IpAddr>) {
         let protected = plans.iter().filter(|(_, assigned)| assigned.plan.needs_permit);
         let protected: Vec<_> = protected.map(|(profile, assigned)| (profile, assigned.plan.bound_since)).collect();
-        self.shared.permits.need(&protected, plans.values().any(|assigned| assigned.plan.restart_limit.is_some()));
+        self.shared.permits.need(&protected);
         *self.shared.rails.lock() = rails;
         self.plans = plans;
     }

@@ -8,7 +8,6 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use tokio::sync::{Notify, watch};
 use tokio::time::timeout;
@@ -23,8 +22,6 @@ use crate::clock;
 const FILE: &str = "permits.state";
 /// A new agent stops no service before it has had this time to reach a director, unless the service must be killed.
 const ATTACHES_WITHIN: Duration = Duration::from_secs(2);
-/// Longer than an election, and several requests.
-const ANSWERS_WITHIN: Duration = Duration::from_secs(3);
 
 pub struct Permits {
     file: PathBuf,
@@ -33,8 +30,6 @@ pub struct Permits {
     /// The request that each stream sends to its director. `None`: no profile needs a permit.
     requests: watch::Sender<Option<PermitRequest>>,
     is_needed: AtomicBool,
-    /// When a director last answered, or the requests began.
-    answered_at: Mutex<Moment>,
     ask_now: Notify,
 }
 
@@ -95,7 +90,6 @@ impl Permits {
         let permits = Self {
             file,
             started: now,
-            answered_at: Mutex::new(now),
             is_needed: AtomicBool::new(!entries.is_empty()),
             entries: watch::Sender::default(),
             requests: watch::Sender::default(),
@@ -114,21 +108,14 @@ impl Permits {
     }
 
     /// Sets the profiles that need a permit, each with the revision at which its binding began.
-    /// `watches_quorum`: the directors are asked even without such profiles, for [`Self::lacks_quorum`].
-    pub fn need(&self, profiles: &[(&Name, u64)], watches_quorum: bool) {
-        let is_needed = watches_quorum || !profiles.is_empty();
+    pub fn need(&self, profiles: &[(&Name, u64)]) {
+        let is_needed = !profiles.is_empty();
         if !self.is_needed.swap(is_needed, Ordering::Relaxed) && is_needed {
-            *self.answered_at.lock() = clock::now();
             self.ask_now.notify_one();
         }
         if profiles.iter().any(|&(profile, bound_since)| !self.allows_start(profile, bound_since)) {
             self.ask_now.notify_one();
         }
-    }
-
-    /// Whether requests go unanswered. Only a director with a lease answers them.
-    pub fn lacks_quorum(&self) -> bool {
-        self.is_needed.load(Ordering::Relaxed) && clock::now().since(*self.answered_at.lock()) >= ANSWERS_WITHIN
     }
 
     pub async fn keep_asking(&self) -> Infallible {
@@ -145,7 +132,6 @@ impl Permits {
 
     /// A permit for a later binding does not renew the service of an earlier one.
     pub fn on_grant(&self, grant: &PermitGrant) {
-        *self.answered_at.lock() = clock::now();
         let granted = Permit {
             asked_at: Moment::from_nanos(grant.asked_at).min(clock::now()),
             duration: Duration::from_millis(grant.duration_ms).min(permit::LONGEST),

@@ -114,7 +114,8 @@ fn adapter_row(it: &Adapter) -> Vec<String> {
         .iter()
         .map(|it| format!("LUN {}: {}", it.lun, if it.device.is_empty() { &it.export } else { &it.device }));
     let disks = if it.luns.is_empty() { "-".to_owned() } else { disks.collect::<Vec<_>>().join("\n") };
-    let home = it.home.clone().unwrap_or_else(|| "-".to_owned());
+    let stand_in = it.stand_in.as_ref().map(|director| format!(" (served by {director})")).unwrap_or_default();
+    let home = format!("{}{stand_in}", it.home.as_deref().unwrap_or("-"));
     vec![format!("{}/{}", it.profile, it.name), home, disks, state(it.problem.as_ref(), "ready")]
 }
 

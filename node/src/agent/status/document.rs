@@ -82,6 +82,8 @@ pub struct Adapter {
     /// `vnic` or `vhba`.
     pub kind: String,
     pub home: Option<String>,
+    /// The director that serves the adapter, if that is not its home.
+    pub stand_in: Option<String>,
     pub ready: bool,
     pub problem: Option<Problem>,
     pub luns: Vec<Lun>,
@@ -136,12 +138,15 @@ impl Facts<'_> {
         let device = self.report.devices.iter().find(|it| it.adapter == held.adapter);
         let problem = self.adapter_problem(held, device);
         let luns = device.iter().flat_map(|it| &it.luns);
+        let home = self.homes.get(&id);
+        let stand_in = device.and_then(director_in_use).filter(|director| Some(director) != home);
         Adapter {
             id: held.adapter,
             profile: held.profile.clone(),
             name: held.name.clone(),
             kind: if held.mac.is_empty() { "vhba" } else { "vnic" }.to_owned(),
-            home: self.homes.get(&id).map(Name::to_string),
+            home: home.map(Name::to_string),
+            stand_in: stand_in.map(String::from),
             ready: problem.is_none(),
             problem,
             luns: luns

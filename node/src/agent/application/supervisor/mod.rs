@@ -226,7 +226,7 @@ impl Supervisor {
 
     /// An application that is completely set up is left alone during an outage, and is not judged.
     fn await_devices(&mut self, plan: &Plan, devices: &Devices) -> Result<(), Halt> {
-        let Some(outage) = self.outage(devices) else { return self.end(DEVICES, Ok(())) };
+        let Some(outage) = devices.missing.clone() else { return self.end(DEVICES, Ok(())) };
         let has_come_up = self.setup.started && !self.setup.history().is_starting;
         let is_started = plan.service.is_none() || plan.stopped || has_come_up;
         if !(self.setup.has_addresses(plan) && self.setup.has_mounts(plan) && is_started) {

@@ -110,14 +110,8 @@ impl Recovery {
 }
 
 impl Supervisor {
-    /// Why the profile's adapters do not work.
-    pub(super) fn outage(&self, devices: &Devices) -> Option<Problem> {
-        let no_quorum = || problem(Reason::NoHome, "no director with a quorum answers; see `twinrail cluster show`");
-        devices.missing.clone().or_else(|| self.shared.permits.lacks_quorum().then(no_quorum))
-    }
-
     pub(super) fn note_outage(&mut self, devices: &Devices) {
-        if self.outage(devices).is_none() {
+        if devices.missing.is_none() {
             self.recovery.outage_since = None;
             return;
         }
