@@ -39,8 +39,8 @@ fn doctor_finds_a_firewall_and_a_low_mtu_and_the_bundle_has_no_secrets() -> Resu
 }
 
 #[test]
-fn the_production_checks_name_what_a_single_director_lacks() -> Result<()> {
-    in_lab(Layout::of(&[("d1", DirectorRole::Active)], 0).calm(), |lab| {
+fn the_production_checks_notice_a_single_director_and_stopped_processes() -> Result<()> {
+    in_lab(Layout::of(&[("d1", DirectorRole::Active)], 1).calm(), |lab| {
         let cli = lab.start_cluster()?;
         cli.run_all(network_lines())?;
         let doctor = format!("doctor --production --config {}/d1.toml", lab.run_dir().display());
@@ -48,6 +48,13 @@ fn the_production_checks_name_what_a_single_director_lacks() -> Result<()> {
         for expected in ["cannot lose a director", "traffic stops if the quorum is lost", "cannot fail over: prod"] {
             ensure!(report.contains(expected), "{expected:?} is missing from:\n{report}");
         }
+        let on_server = format!("{} {}", cli.program().display(), doctor.replace("d1.toml", "s1.toml"));
+        lab.cli("s1")?.run("server wait")?;
+        lab.script("s1", &on_server)?;
+        lab.kill("s1")?;
+        let report = lab.script("s1", &format!("! {on_server}"))?;
+        ensure!(report.contains("no agent is running"), "{report}");
+
         lab.stop("d1")?;
         let report = lab.script("d1", &format!("! {} {doctor}", cli.program().display()))?;
         ensure!(report.contains("cannot ask the local director"), "{report}");

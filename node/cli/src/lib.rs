@@ -50,7 +50,7 @@ pub use commands::{ClusterCommand, DirectorCommand, QosCommand, ServerCommand};
 pub use help::with_examples;
 pub use options::{CaFile, Format, Options, Precondition};
 pub use output::{render, say, table};
-pub use text::read_secret;
+pub use text::{read_secret, rough};
 
 use commands::{
     EventCommand, FailoverCommand, ProblemCommand, ProfileCommand, SanCommand, TaskCommand, TokenCommand, UserCommand,

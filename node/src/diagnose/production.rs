@@ -1,6 +1,6 @@
 //! `doctor --production`: the items of docs/how-to/production.md that concern one machine.
 //!
-//! A cluster works without any of them, so they are warnings.
+//! A cluster works without most of them, so those are warnings.
 
 use std::fs::File;
 use std::io;
@@ -15,9 +15,10 @@ use twinrail_proto::domain::RailAddresses;
 
 use super::cluster::items;
 use super::findings::Findings;
-use super::findings::Status::Warning;
+use super::findings::Status::{Error, Warning};
 use super::machine::{Configs, run, run_line};
 use super::redundancy;
+use crate::agent::local_status;
 use crate::config::{self, DirectorConfig, Mode};
 
 /// A disk failover waits for about three syncs, so slower ones add noticeably to its 150 ms.
@@ -27,6 +28,9 @@ const BLOCK: [u8; 4096] = [0; 4096];
 
 /// The ordinary checks report configurations that cannot be read.
 pub fn examine(configs: &Configs, findings: &mut Findings) {
+    if configs.paths().is_empty() {
+        findings.add(Error, "configuration", "the production checks need a configuration: name it with --config");
+    }
     for path in configs.paths() {
         if let Ok(director) = config::load_director(&path) {
             machine("director", director.mode(), director.rails.addresses(), findings);
@@ -35,7 +39,17 @@ pub fn examine(configs: &Configs, findings: &mut Findings) {
             redundancy::examine(&director, findings);
         } else if let Ok(server) = config::read(&path).and_then(|text| config::parse_server(&path, &text)) {
             machine("server", server.mode(), server.rails.addresses(), findings);
+            findings.report(Error, "agent", "the agent is running, and its adapters are ready", agent_problem());
         }
+    }
+}
+
+fn agent_problem() -> Option<String> {
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
+    match runtime.map(|runtime| runtime.block_on(local_status())) {
+        Ok(Ok(status)) => (!status.ready).then(|| "the server is not ready: see `twinrail server status`".to_owned()),
+        Ok(Err(error)) => Some(error.to_string()),
+        Err(error) => Some(format!("cannot ask the agent: {error}")),
     }
 }
 

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use serde_json::Value;
+use twinrail_cli::rough;
 
 use super::cluster::{ask, items, short_name};
 use super::findings::Findings;
@@ -40,18 +41,29 @@ impl Cluster {
     }
 
     fn examine(&self, findings: &mut Findings) {
-        findings.report(Warning, "quorum", "the cluster can lose a director", self.quorum());
-        findings.report(Warning, "quorum", "all profiles would continue without a quorum", self.grace());
+        if self.status["graceStatus"]["quorumLost"] == true {
+            findings.add(Error, "quorum", "this director has no quorum: see `twinrail cluster show`");
+        } else {
+            findings.report(Warning, "quorum", "the cluster can lose a director", self.quorum());
+            findings.report(Warning, "quorum", &self.continuation(), self.grace());
+        }
         findings.report(Warning, "timeouts", "the hello interval suits the number of servers", self.timeouts());
-        findings.report(Warning, "uplinks", "each LAN and SAN has uplinks on two directors or more", self.uplinks());
+        findings.report(Warning, "uplinks", "each LAN and SAN has working uplinks on two directors", self.uplinks());
         let protected = "each deployed service is restarted, and can move to a spare";
         findings.report(Warning, "applications", protected, self.applications());
-        findings.report(Warning, "problems", "no warning or critical problem is open", self.problems());
+        self.problems(findings);
     }
 
     fn quorum(&self) -> Option<String> {
         let text = "the cluster cannot lose a director: start the missing ones, or add a director or a witness";
         (number(&self.status["lossesTolerated"]) == 0).then(|| text.to_owned())
+    }
+
+    fn continuation(&self) -> String {
+        match duration(&self.status["graceStatus"]["remaining"]) {
+            Duration::ZERO => "no profile would stop without a quorum".to_owned(),
+            time => format!("all profiles would continue without a quorum, for at least {}", rough(time)),
+        }
     }
 
     /// The cluster's grace does not cover all profiles: those that ask for a spare do not inherit it.
@@ -79,36 +91,68 @@ impl Cluster {
 
     fn uplinks(&self) -> Vec<String> {
         let single = |kind: &str, networks: &Value| {
-            let names = names(items(networks).iter().filter(|network| items(&network["uplinks"]).len() < 2))?;
-            Some(format!("these {kind} have fewer than two uplinks, so their adapters cannot fail over: {names}"))
+            let working = |network: &Value| {
+                items(&network["uplinks"]).iter().filter(|uplink| self.reaches(&uplink["director"], network)).count()
+            };
+            let names = names(items(networks).iter().filter(|network| working(network) < 2))?;
+            Some(format!(
+                "these {kind} have fewer than two working uplinks, so their adapters cannot fail over: {names}"
+            ))
         };
         [single("LANs", &self.lans), single("SANs", &self.sans)].into_iter().flatten().collect()
     }
 
-    fn applications(&self) -> Vec<String> {
-        let has_service = |profile: &&Value| profile["service"].is_string() && profile["binding"].is_object();
-        let without = |field: &str, good: &[&str], consequence: &str| {
-            let lacks = |profile: &&Value| !good.iter().any(|value| profile[field] == *value);
-            let names = names(items(&self.profiles).iter().filter(has_service).filter(lacks))?;
-            Some(format!("{consequence}: {names}"))
+    /// Whether the director is running, and reports no fault of its uplink to the network.
+    fn reaches(&self, director: &Value, network: &Value) -> bool {
+        let is_faulty = |uplink: &Value| {
+            [&uplink["lan"], &uplink["san"]].contains(&&network["name"])
+                && !["UPLINK_STATE_UP", "UPLINK_STATE_SETTLING"].iter().any(|state| uplink["state"] == *state)
         };
-        let restarts = ["ON_FAILURE_RESTART", "ON_FAILURE_MOVE"];
+        let status = items(&self.status["directors"]).iter().find(|status| status["director"] == *director);
+        status.is_some_and(|status| {
+            status["alive"] == true
+                && !items(&status["uplinks"]).iter().chain(items(&status["sanUplinks"])).any(is_faulty)
+        })
+    }
+
+    fn applications(&self) -> Vec<String> {
+        let is_deployed_service = |profile: &&Value| profile["service"].is_string() && profile["binding"].is_object();
+        let report = |consequence: &str, applies: &dyn Fn(&Value) -> bool| {
+            let services = items(&self.profiles).iter().filter(is_deployed_service);
+            Some(format!("{consequence}: {}", names(services.filter(|profile| applies(profile)))?))
+        };
+        let uncovered = items(&self.status["spareCoverage"]["uncoveredProfiles"]);
         let problems = [
-            without("onFailure", &restarts, "without --on-failure, these profiles are not restarted"),
-            without(
-                "onServerLoss",
-                &["ON_SERVER_LOSS_SPARE"],
-                "without --on-server-loss, these profiles stay on a lost server",
-            ),
+            report("without `--on-failure restart` or `move`, these profiles are not restarted", &|profile| {
+                profile["onFailure"] != "ON_FAILURE_RESTART" && profile["onFailure"] != "ON_FAILURE_MOVE"
+            }),
+            report("without `--on-server-loss spare`, these profiles stay on a lost server", &|profile| {
+                profile["onServerLoss"] != "ON_SERVER_LOSS_SPARE"
+            }),
+            report("these profiles are in maintenance, so nothing recovers them", &|profile| {
+                profile["maintenance"] == true
+            }),
+            report("these services are not monitored, as `twinrail profile show` explains", &is_unmonitored),
+            report("no spare can take these profiles, as `twinrail cluster show` explains", &|profile| {
+                uncovered.iter().any(|entry| entry["profile"] == profile["name"])
+            }),
         ];
         problems.into_iter().flatten().collect()
     }
 
-    fn problems(&self) -> Option<String> {
-        let problems = items(&self.status["problemList"]["problems"]).iter();
-        let count = problems.filter(|problem| problem["severity"] != "SEVERITY_INFO").count();
-        (count > 0).then(|| format!("open warnings and critical problems: {count}; see `twinrail problem list`"))
+    fn problems(&self, findings: &mut Findings) {
+        let problems = items(&self.status["problemList"]["problems"]);
+        let count = |severity: &str| problems.iter().filter(|problem| problem["severity"] == severity).count();
+        let (critical, warnings) = (count("SEVERITY_CRITICAL"), count("SEVERITY_WARNING"));
+        let text = format!("critical problems: {critical}, warnings: {warnings}; see `twinrail problem list`");
+        let status = if critical > 0 { Error } else { Warning };
+        let open = (critical + warnings > 0).then_some(text);
+        findings.report(status, "problems", "no warning or critical problem is open", open);
     }
+}
+
+fn is_unmonitored(profile: &Value) -> bool {
+    items(&profile["application"]["warnings"]).iter().any(|warning| warning["reason"] == "REASON_SERVICE_UNMONITORED")
 }
 
 /// JSON output omits fields that are zero.
@@ -138,7 +182,7 @@ mod tests {
     use super::*;
 
     fn warnings(status: Value, profiles: Value) -> Vec<String> {
-        let lans = json!([{ "name": "lans/prod", "uplinks": [{}, {}] }]);
+        let lans = json!([{ "name": "lans/prod", "uplinks": [{ "director": "d1" }, { "director": "d2" }] }]);
         let mut findings = Findings::default();
         Cluster { status, lans, sans: json!([]), profiles }.examine(&mut findings);
         findings.render().lines().filter(|line| !line.starts_with("ok")).map(str::to_owned).collect()
@@ -147,6 +191,7 @@ mod tests {
     fn status(online_servers: u32) -> Value {
         json!({
             "lossesTolerated": 1,
+            "directors": [{ "director": "d1", "alive": true }, { "director": "d2", "alive": true }],
             "quorumGrace": "604800s",
             "timing": { "helloInterval": "0.010s" },
             "serverCounts": [{ "servers": online_servers }, { "servers": 1 }],
@@ -168,6 +213,55 @@ mod tests {
         status["graceStatus"] = json!({ "continuing": 3, "stopping": 2 });
         let found = warnings(status, json!([]));
         assert!(matches!(&found[..], [line] if line.contains("would stop without a quorum: 2")), "{found:?}");
+    }
+
+    /// The only warning or error after a change to the status of a healthy cluster.
+    fn after(change: impl FnOnce(&mut Value), profiles: Value) -> String {
+        let mut status = status(1);
+        change(&mut status);
+        let found = warnings(status, profiles);
+        assert_eq!(found.len(), 1, "{found:?}");
+        found.concat()
+    }
+
+    #[test]
+    fn only_working_uplinks_count() {
+        let unplugged = json!([{ "lan": "lans/prod", "state": "UPLINK_STATE_NO_CARRIER" }]);
+        for (field, value) in [("alive", json!(false)), ("uplinks", unplugged)] {
+            let line = after(|status| status["directors"][1][field] = value, json!([]));
+            assert!(line.ends_with("cannot fail over: prod"), "{line}");
+        }
+    }
+
+    #[test]
+    fn a_lost_quorum_and_an_outage_are_errors() {
+        let line = after(|status| status["graceStatus"] = json!({ "quorumLost": true, "stopping": 1 }), json!([]));
+        assert!(line.starts_with("ERROR    quorum"), "{line}");
+        let line =
+            after(|status| status["problemList"]["problems"][0]["severity"] = json!("SEVERITY_CRITICAL"), json!([]));
+        assert!(line.starts_with("ERROR    problems"), "{line}");
+    }
+
+    #[test]
+    fn settings_alone_do_not_protect_a_service() {
+        let protected = json!({
+            "name": "profiles/db",
+            "service": "postgresql",
+            "binding": {},
+            "onFailure": "ON_FAILURE_RESTART",
+            "onServerLoss": "ON_SERVER_LOSS_SPARE",
+        });
+        let uncovered = json!({ "uncoveredProfiles": [{ "profile": "profiles/db" }] });
+        assert!(after(|status| status["spareCoverage"] = uncovered, json!([protected])).contains("no spare can take"));
+
+        let unmonitored = json!({ "warnings": [{ "reason": "REASON_SERVICE_UNMONITORED" }] });
+        for (field, value, expected) in
+            [("maintenance", json!(true), "in maintenance"), ("application", unmonitored, "not monitored")]
+        {
+            let mut profile = protected.clone();
+            profile[field] = value;
+            assert!(after(|_| (), json!([profile])).contains(expected), "{field}");
+        }
     }
 
     #[test]
