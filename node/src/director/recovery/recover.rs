@@ -1,7 +1,7 @@
 //! `twinrail cluster recover` and `restore`, and the checks before them. A stopped director becomes a cluster of its
 //! own, from its store ([`twinrail_raft_store::store::go_on_alone`]) or from a backup.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, BufRead, IsTerminal, Write};
 use std::path::Path;
 use std::time::Duration;
@@ -247,14 +247,10 @@ async fn refuse_where_enough_are_left(
     votes: usize,
 ) -> Result<String, RecoverError> {
     let own = config.own().expect("the configuration was checked");
-    let summary = probe::ask(&config.cluster, own.id, &others_of(config, &known.all), dial).await;
-    if let Some(name) = summary.leads.or(summary.settled) {
-        return Err(RecoverError::Alive(name));
-    }
     let listed = config.directors.iter().map(|it| (it.name.clone(), it.api.clone()));
     let others: BTreeMap<Name, String> =
         listed.chain(known.all.iter().map(|it| (it.name.clone(), it.api_address.clone()))).collect();
-    let mut answering = summary.with_state.clone();
+    let mut answering = BTreeSet::new();
     for (name, api) in others.iter().filter(|(_, api)| **api != own.api) {
         match list_directors(api, dial, true).await {
             Some(state) if !state.is_empty() => _ = answering.insert(name.clone()),
@@ -264,6 +260,12 @@ async fn refuse_where_enough_are_left(
             return Err(RecoverError::Alive(name.clone()));
         }
     }
+    // Only the probe shows which store a director has. It comes last, so that it reaches one that has just started.
+    let summary = probe::ask(&config.cluster, own.id, &others_of(config, &known.all), dial).await;
+    if let Some(name) = summary.leads.or(summary.settled) {
+        return Err(RecoverError::Alive(name));
+    }
+    answering.extend(summary.with_state);
     // A director counts only if it is a voter and still has the store that claimed its id.
     let another_votes = |it: &Director| it.name != config.name && known.voters.contains(&it.id.0);
     let counts = |name: &&Name| {
