@@ -156,7 +156,8 @@ impl Scenario {
     pub fn finish_unbroken(&mut self) -> Result<Vec<Seen>> {
         let all = self.finish()?;
         for seen in &all {
-            ensure!(seen.transfer.lived, "{}'s TCP connection died: {:?}", seen.card.short_name(), seen.transfer);
+            let Seen { card, probes, transfer } = seen;
+            ensure!(transfer.lived, "{}'s TCP connection died: {transfer:?}, {probes:?}", card.short_name());
         }
         Ok(all)
     }

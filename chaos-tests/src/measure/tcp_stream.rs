@@ -2,6 +2,7 @@
 
 use std::io::{ErrorKind, Read, Write};
 use std::net::{IpAddr, SocketAddr, TcpStream};
+use std::process::Command;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
@@ -95,7 +96,9 @@ impl Transfer {
                 Ok(length) => length,
                 // The signal that asks us to end.
                 Err(error) if error.kind() == ErrorKind::Interrupted => continue,
-                Err(error) if error.kind() == ErrorKind::WouldBlock => bail!("no progress within the timeout"),
+                Err(error) if error.kind() == ErrorKind::WouldBlock => {
+                    bail!("no progress within the timeout: {}", self.kernel_state()?)
+                }
                 Err(error) => return Err(error).context("the connection broke"),
             };
             self.checker.check(&block[..length])?;
@@ -103,6 +106,13 @@ impl Transfer {
             left -= length;
         }
         Ok(())
+    }
+
+    /// The retransmission timer and its backoff show whether the network still loses data, or TCP is only waiting.
+    fn kernel_state(&self) -> Result<String> {
+        let source = self.stream.local_addr()?.to_string();
+        let output = Command::new("ss").args(["-Htnoi", "src", &source]).output().context("could not run ss")?;
+        Ok(String::from_utf8_lossy(&output.stdout).split_whitespace().collect::<Vec<_>>().join(" "))
     }
 
     fn note_progress(&mut self) {

@@ -28,6 +28,7 @@ fn vnics_on_rdma_rails_live_through_the_loss_of_cables_and_directors() -> Result
         step("both cables of a home", || scenario.lose_cables_of_a_home())?;
         step("a home without power", || lose_power(scenario))?;
         for seen in scenario.finish_unbroken()? {
+            println!("{}: {:?}, {:?}", seen.card.short_name(), seen.probes, seen.transfer);
             scenario.lab.check_mac(&seen.card.server, &seen.card.vnic)?;
         }
         scenario.lab.check_flights().map(drop)
