@@ -31,7 +31,9 @@ fn template(reason: Reason) -> Option<&'static str> {
         PathDown => "Check the cables and switch ports of NAME, then run `twinrail cluster paths`.",
         UplinkDown => "Check the cables, the switch or array, and the port that is configured as the uplink.",
         NoSuccessor | NoHome => "Start, resume or repair a director that has an uplink to the LAN or SAN.",
-        ServerOffline => "Check the power, the rails and the agent of NAME, or run `twinrail server evacuate NAME`.",
+        ServerOffline => {
+            "Check the power, the rails and the agent of NAME. Or switch it off, and run `twinrail server evacuate NAME`."
+        }
         AgentNotAttached => "Run `twinrail server status` on NAME, and read the agent's log.",
         SanSessionFailed => "Check that the array is running, and compare its settings with `twinrail san show NAME`.",
         SanPortWarning => "Follow the advice in the text, and see docs/how-to/fibre-channel.md.",
