@@ -11,7 +11,7 @@
 //! * The operating system is the agent's application `os`: a script with a check. Permits, moves, spares and restarts
 //!   therefore work as for any other service.
 //! * The agent, its tools and its state are one directory tree in memory, which is appended to the LUN's initramfs.
-//! * What must outlast a reset is in two UEFI variables: [`machine`] and [`record`].
+//! * What must outlast a reset is in two UEFI variables: see the modules `machine` and `record`.
 
 mod configuration;
 mod enrol;
