@@ -102,6 +102,12 @@ fn what_was_found_does_not_come_back() {
     }
 }
 
+/// One profile of s3 continues under its grace, while another one has lost its adapters and must move to a spare.
+#[test]
+fn a_server_may_be_replaced_although_a_cut_off_director_forwards_its_frames() {
+    assert!(sim(&["--seed", "367", "--faults", "13748 split d2 s3 for 3024"]).status.success());
+}
+
 fn sim(arguments: &[&str]) -> Output {
     Command::new(env!("CARGO_BIN_EXE_sim")).args(arguments).output().expect("the simulator starts")
 }
