@@ -102,9 +102,9 @@ fn reservations(cli: &Cli, [first, second]: &[PathBuf; 2], kind: u8) -> Result<(
 
 fn mounts(lab: &Lab, cli: &Cli, disk: &Path) -> Result<()> {
     run(disk, r"printf 'n\np\n1\n\n\nw\n' | busybox fdisk $0; mkfs.ext4 -q ${0}1")?;
-    cli.run("profile update db-1 --mount data,vhba=hba0,lun=1,partition=1")?;
+    cli.run("profile update db-1 --mount data,vhba=hba0,lun=1,partition=1 --wait")?;
     let sum = |server, first: &str| {
-        let enter = "cd $(findmnt -n -t ext4 -o TARGET | grep db-1/data)";
+        let enter = r#"mount=$(findmnt -n -t ext4 -o TARGET | grep db-1/data); cd "$mount""#;
         lab.script(server, &format!("{enter}; {first} md5sum file"))
     };
     let written = sum("s1", "head -c 3000000 /dev/urandom > file;")?;
@@ -134,7 +134,8 @@ fn with_disks(servers: u8, test: impl FnOnce(&mut Lab, &Cli) -> Result<()>) -> R
             disk.wwpns.push(cli.vhba("db-2/hba0")?.wwpn);
             let _lio = Lio::start(lab, &disk)?;
             cli.run_all((1..=servers).map(|it| format!("profile deploy db-{it} --server s{it}")))?;
-            test(lab, &cli)?;
+            // With a mounted disk, the removal of a failed lab can hang in the kernel before the error is printed.
+            test(lab, &cli).inspect_err(|error| eprintln!("{error:#}"))?;
             cli.run("profile undeploy db-1")?;
             let left =
                 || shell::run(Command::new("find").args(["/sys/kernel/config/target", "-name", "*twinrail-*-*"]));
