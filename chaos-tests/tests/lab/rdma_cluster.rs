@@ -5,10 +5,11 @@
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use twinrail_chaos_tests::lab::scenario::Scenario;
+use twinrail_chaos_tests::lab::scenario::{Scenario, flowed_on};
 use twinrail_chaos_tests::lab::setting::setting;
 use twinrail_chaos_tests::lab::traffic::{iperf, ping};
 use twinrail_chaos_tests::lab::{Layout, Segment, rdma, remnants};
+use twinrail_chaos_tests::measure::clock;
 use twinrail_proto::domain::Rail;
 
 const CUT_FOR: Duration = Duration::from_secs(1);
@@ -22,11 +23,13 @@ fn vnics_on_rdma_rails_live_through_the_loss_of_cables_and_directors() -> Result
     let before = rdma::devices()?;
     // Each card has its address by DHCP when it is deployed.
     Scenario::watched(Layout::default(), &["s1"])?.check(|scenario| {
-        step("ping and iperf3", || carry_traffic(scenario))?;
-        step("verbs of others", || share_devices(scenario, shared))?;
-        step("one cable of a home", || Rail::ALL.into_iter().try_for_each(|rail| lose_cable(scenario, rail)))?;
-        step("both cables of a home", || scenario.lose_cables_of_a_home())?;
-        step("a home without power", || lose_power(scenario))?;
+        step(scenario, "ping and iperf3", |scenario| carry_traffic(scenario))?;
+        step(scenario, "verbs of others", |scenario| share_devices(scenario, shared))?;
+        for rail in Rail::ALL {
+            step(scenario, &format!("cable {rail} of a home"), |scenario| lose_cable(scenario, rail))?;
+        }
+        step(scenario, "both cables of a home", Scenario::lose_cables_of_a_home)?;
+        step(scenario, "a home without power", lose_power)?;
         for seen in scenario.finish_unbroken()? {
             println!("{}: {:?}, {:?}", seen.card.short_name(), seen.probes, seen.transfer);
             scenario.lab.check_mac(&seen.card.server, &seen.card.vnic)?;
@@ -37,11 +40,11 @@ fn vnics_on_rdma_rails_live_through_the_loss_of_cables_and_directors() -> Result
     Ok(())
 }
 
-fn step(what: &str, run: impl FnOnce() -> Result<()>) -> Result<()> {
-    let start = std::time::Instant::now();
-    run().with_context(|| what.to_owned())?;
-    println!("{what}: held, {} s", start.elapsed().as_secs());
-    Ok(())
+/// A long outage fails the step in which it happens. Otherwise only a dead TCP connection would show it, at the end.
+fn step(scenario: &mut Scenario, what: &str, run: impl FnOnce(&mut Scenario) -> Result<()>) -> Result<()> {
+    let start = clock::now();
+    run(scenario).with_context(|| what.to_owned())?;
+    flowed_on(what, &scenario.windows(start)?)
 }
 
 fn carry_traffic(scenario: &Scenario) -> Result<()> {
