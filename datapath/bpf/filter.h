@@ -181,7 +181,7 @@ static __always_inline bool load_ethernet(struct __sk_buff *skb, struct scratch 
 
 // Why the filter with this number drops the frame; CAUSES if it does not. A filter that is missing allows nothing.
 //
-// The verifier checks a global function once, but a static one again for each path that calls it, which took a second.
+// Keep this function global. The verifier checks a global function once, but a static function for each calling path.
 __noinline enum cause apply_filter(struct __sk_buff *skb, __u32 number, enum direction direction)
 {
 	__u32 zero = 0;

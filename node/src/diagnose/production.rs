@@ -1,6 +1,6 @@
 //! `doctor --production`: the items of docs/how-to/production.md that concern one machine.
 //!
-//! A cluster works without most of them, so those are warnings.
+//! Most findings are warnings, because the cluster works despite them.
 
 use std::fs::File;
 use std::io;

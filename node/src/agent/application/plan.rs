@@ -79,7 +79,7 @@ pub struct Disk {
 /// The state of the devices that a plan needs.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Devices {
-    /// The first device that is not ready, which is an outage. That includes a director without a lease for the profile.
+    /// The cause of an outage: the first device that is not ready, or whose director has no lease for the profile.
     pub missing: Option<Problem>,
     /// The block device of each mount's LUN, if it has one.
     pub nodes: BTreeMap<Name, Node>,

@@ -1,8 +1,8 @@
 //! The cluster does not replace a server whose frames are being forwarded, even if its agent is silent. A server that
 //! has only just returned may still be replaced, because the directors' reports take time.
 //!
-//! Frames count only while their director has a quorum lease. One that is cut off may forward them under a quorum grace,
-//! and the majority cannot know that.
+//! Frames count only while their director has a quorum lease. A partitioned director may forward them under a
+//! quorum grace, and the majority cannot observe that traffic.
 
 use std::collections::BTreeMap;
 
