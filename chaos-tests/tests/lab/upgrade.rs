@@ -27,9 +27,12 @@ fn traffic_goes_on_while_directors_and_then_servers_are_upgraded() -> Result<()>
             replace_director(scenario, director, None)?;
             if director == "d1" {
                 let further = "vnic update web-1/eth0 --allow-macs any";
-                scenario.lab.cli("d1")?.run(&format!("director transfer-leadership {director}"))?;
-                scenario.lab.cli("d1")?.must_fail(further, "upgrade")?;
-                scenario.lab.cli("d1")?.must_fail("qos enforce", "upgrade")?;
+                let cli = scenario.lab.cli("d1")?;
+                // If the restart was slow enough to count as a failure, a 0.1 leader shows d1 as alive at once, but
+                // refuses it as a successor during the hold-down. Its status does not show the hold-down.
+                cli.run_past_refusal("director transfer-leadership d1", "is not reached on any rail", RETURNS_WITHIN)?;
+                cli.must_fail(further, "upgrade")?;
+                cli.must_fail("qos enforce", "upgrade")?;
             }
         }
         let windows = scenario.windows(at)?;
