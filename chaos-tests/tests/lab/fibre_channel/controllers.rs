@@ -4,12 +4,11 @@ use anyhow::{Result, bail, ensure};
 use twinrail_chaos_tests::lab::Lab;
 use twinrail_chaos_tests::lab::array::{Access, Disk, FcArray};
 use twinrail_chaos_tests::lab::fibre_channel::{ARRAY_LINKS, Fabric};
-use twinrail_chaos_tests::lab::scenario::eventually;
 use twinrail_storage::san::{Report, SessionEnd, Tag};
 use twinrail_storage::scsi::{Cdb, Command, Lun};
 
 use super::session::{Port, WWPNS};
-use super::{WITHIN, layout, wait_for_ports};
+use super::{layout, wait_for_ports};
 
 #[test]
 #[ignore = "runs in the guest"]
@@ -37,14 +36,15 @@ fn a_session_uses_the_active_port_and_follows_a_failover() -> Result<()> {
     })
 }
 
-/// The session may end after the unit attention that announces the change, or after any of the refusals that follow it.
+/// The first refusal makes the session delete its port. The next read then fails, which must not hide why it was deleted.
 fn read_until_the_end(port: &mut Port, read: &Command) -> Result<SessionEnd> {
-    eventually(WITHIN, "the end of the session", || {
+    for _ in 0..2 {
         port.session.submit(Tag(0), read.clone(), 0).map_err(|refused| refused.why)?;
         match port.next()? {
-            Report::Ended(end) => Ok(Some(end)),
-            Report::Completed { response, .. } if !response.is_good() => Ok(None),
+            Report::Ended(end) => return Ok(end),
+            Report::Completed { response, .. } if !response.is_good() => wait_for_ports(0)?,
             other => bail!("a read at the standby port gave {other:?}"),
         }
-    })
+    }
+    bail!("the session outlived its port")
 }

@@ -58,7 +58,7 @@ impl FcSession {
         self.tasks += 1;
         self.units.entry(lun).or_default().queue.push_back((tag, task));
         if let Err(problem) = self.advance(lun) {
-            self.end(problem.into());
+            self.fail(problem);
         }
     }
 
@@ -126,6 +126,12 @@ impl FcSession {
         self.units.values().filter_map(Unit::deadline).min()
     }
 
+    /// The worker deletes the port after it has reported a problem. Commands then fail too, but its problem is the cause.
+    fn fail(&mut self, problem: Problem) {
+        let cause = self.worker.as_ref().and_then(Worker::take_problem);
+        self.end(cause.unwrap_or(problem).into());
+    }
+
     fn end(&mut self, end: SessionEnd) {
         let Some(worker) = self.worker.take() else { return };
         self.epoll.remove(worker.fd()).ok();
@@ -155,7 +161,7 @@ impl Session for FcSession {
 
     fn poll(&mut self, now: Nanos, into: &mut Vec<Report>) {
         if let Err(problem) = self.turn(now) {
-            self.end(problem.into());
+            self.fail(problem);
         }
         let ends_task = |it: &&Report| matches!(it, Report::Completed { .. } | Report::Managed { .. });
         self.tasks -= self.reports.iter().filter(ends_task).count();

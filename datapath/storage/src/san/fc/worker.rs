@@ -75,6 +75,11 @@ impl Worker {
         }
     }
 
+    /// The problem that has ended the worker, if any. The results before it are discarded.
+    pub fn take_problem(&self) -> Option<Problem> {
+        self.results.try_iter().find_map(Result::err)
+    }
+
     /// Readable when there is a result.
     pub fn fd(&self) -> &impl AsFd {
         &self.wake
