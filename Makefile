@@ -17,7 +17,7 @@ help:
 	@echo 'make test-share      run the share of the ignored tests that CI runs for this commit; SHARE=3 selects another'
 	@echo 'make list-share      print the tests of that share without running them; COMMIT=main, SHARE=3 or SHARE=all'
 	@echo 'make release         build optimised test binaries in target/release'
-	@echo 'make deb             build the Debian packages in target/debian; VERSION=0.4.0 overrides their version'
+	@echo 'make deb             build the Debian packages in target/debian; VERSION=0.5.0 overrides their version'
 	@echo 'make test-guest      run the lab on RDMA rails (Soft-RoCE) under QEMU; TRIAL=rdma_cluster selects tests'
 	@echo 'make sim             simulate clusters with random faults on a virtual clock; SEEDS=1000, or SEED=7 for one run'
 	@echo 'make sim-bugs        check that the simulator finds each deliberate bug'
