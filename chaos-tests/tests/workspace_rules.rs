@@ -13,82 +13,45 @@ const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
 /// A longer source file should be split.
 const LONGEST_FILE: usize = 500;
 
-/// The workspace crates that each crate may import. An unlisted crate may import no workspace crate.
-const OURS: [(&str, &[&str]); 15] = [
-    ("twinrail-proto", &[]),
-    ("twinrail-failover", &["twinrail-proto"]),
-    ("twinrail-raft-store", &["twinrail-proto"]),
-    ("twinrail-datapath", &["twinrail-proto", "twinrail-datapath-sys"]),
-    ("twinrail-storage", &["twinrail-proto", "twinrail-datapath", "twinrail-datapath-sys"]),
-    ("twinrail-datapath-sys", &["ibverbs-sys"]),
+/// The workspace crates that each crate may import. Names in these tables omit the prefix `twinrail-`.
+const OURS: &[(&str, &[&str])] = &[
+    ("proto", &[]),
+    ("failover", &["proto"]),
+    ("raft-store", &["proto"]),
+    ("datapath", &["proto", "datapath-sys"]),
+    ("storage", &["proto", "datapath", "datapath-sys"]),
+    ("datapath-sys", &["ibverbs-sys"]),
     ("ibverbs-sys", &[]),
-    ("twinrail-security", &["twinrail-proto"]),
-    ("twinrail-cli", &["twinrail-proto", "twinrail-security", "twinrail-storage"]),
-    ("twinrail-control", &["twinrail-proto", "twinrail-failover", "twinrail-raft-store"]),
-    (
-        "twinrail",
-        &[
-            "twinrail-proto",
-            "twinrail-failover",
-            "twinrail-raft-store",
-            "twinrail-datapath",
-            "twinrail-storage",
-            "twinrail-cli",
-            "twinrail-security",
-            "twinrail-control",
-        ],
-    ),
-    (
-        "twinrail-chaos-tests",
-        &["twinrail-proto", "twinrail-datapath", "twinrail-datapath-sys", "twinrail-storage", "twinrail-security"],
-    ),
-    (
-        "twinrail-sim",
-        &[
-            "twinrail-proto",
-            "twinrail-failover",
-            "twinrail-control",
-            "twinrail-raft-store",
-            "twinrail-datapath",
-            "twinrail-chaos-tests",
-        ],
-    ),
-    (
-        "twinrail-sim-full",
-        &[
-            "twinrail-proto",
-            "twinrail-failover",
-            "twinrail-raft-store",
-            "twinrail-datapath",
-            "twinrail",
-            "twinrail-chaos-tests",
-        ],
-    ),
-    (
-        "twinrail-crowd",
-        &["twinrail-proto", "twinrail-datapath", "twinrail-storage", "twinrail", "twinrail-chaos-tests"],
-    ),
+    ("security", &["proto"]),
+    ("control", &["proto", "failover", "raft-store"]),
+    ("common", &["proto", "failover", "datapath", "storage", "security", "control"]),
+    ("cli", &["proto", "storage", "security", "common"]),
+    ("agent", &["proto", "failover", "datapath", "storage", "security", "common"]),
+    ("director", &["proto", "failover", "raft-store", "datapath", "storage", "security", "control", "common"]),
+    ("program", &["proto", "raft-store", "datapath", "storage", "security", "common", "cli", "agent", "director"]),
+    ("twinrail", &["program"]),
+    ("chaos-tests", &["proto", "datapath", "datapath-sys", "storage", "security"]),
+    ("sim", &["proto", "failover", "control", "raft-store", "datapath", "chaos-tests"]),
+    ("sim-full", &["proto", "failover", "raft-store", "datapath", "common", "director", "chaos-tests"]),
+    ("crowd", &["proto", "datapath", "storage", "common", "agent", "chaos-tests"]),
 ];
 
-/// Crates of others that only these may import (chaos-tests and the full-stack simulator are clients of the API, so they speak gRPC).
+/// Third-party crates, and the only workspace crates that may import them. The test tools are gRPC clients.
 const OTHERS: [(&str, &[&str]); 6] = [
-    (
-        "tonic",
-        &["twinrail", "twinrail-cli", "twinrail-proto", "twinrail-chaos-tests", "twinrail-sim-full", "twinrail-crowd"],
-    ),
-    ("openraft", &["twinrail", "twinrail-raft-store"]),
-    ("sled", &["twinrail", "twinrail-raft-store"]),
-    ("libc", &["twinrail-datapath-sys"]),
-    ("ibverbs", &["twinrail-datapath-sys"]),
-    ("ibverbs-sys", &["twinrail-datapath-sys"]),
+    ("tonic", &["proto", "common", "cli", "agent", "director", "program", "chaos-tests", "sim-full", "crowd"]),
+    ("openraft", &["director", "raft-store"]),
+    ("sled", &["raft-store"]),
+    ("libc", &["datapath-sys"]),
+    ("ibverbs", &["datapath-sys"]),
+    ("ibverbs-sys", &["datapath-sys"]),
 ];
 
 /// Crates whose modules import each other in one direction.
-const WITHOUT_CIRCLES: [&str; 5] =
-    ["twinrail", "twinrail-cli", "twinrail-control", "twinrail-failover", "twinrail-raft-store"];
+const WITHOUT_CIRCLES: [&str; 8] =
+    ["common", "agent", "director", "program", "cli", "control", "failover", "raft-store"];
 
 /// What decides has no runtime and no randomness of its own.
-const NOT_IN_FAILOVER: [&str; 4] = ["tokio", "rand", "tonic", "twinrail-datapath-sys"];
+const NOT_IN_FAILOVER: [&str; 4] = ["tokio", "rand", "tonic", "datapath-sys"];
 
 #[derive(Deserialize)]
 struct Metadata {
@@ -116,24 +79,28 @@ fn metadata() -> Result<Metadata> {
     serde_json::from_slice(&output.stdout).context("`cargo metadata` says what is not understood")
 }
 
+fn short(name: &str) -> &str {
+    name.trim_start_matches("twinrail-")
+}
+
 /// The names of a package's dependencies of all kinds; dev-dependencies may be more than the rules of production code.
 fn dependencies(package: &Package) -> BTreeSet<&str> {
     let production = package.dependencies.iter().filter(|it| it.kind.as_deref() != Some("dev"));
-    production.map(|it| it.name.as_str()).collect()
+    production.map(|it| short(&it.name)).collect()
 }
 
 #[test]
 fn our_crates_depend_on_each_other_only_downwards() -> Result<()> {
     let metadata = metadata()?;
-    let allowed: BTreeMap<&str, &[&str]> = OURS.into_iter().collect();
-    let names: BTreeSet<&str> = metadata.packages.iter().map(|package| package.name.as_str()).collect();
+    let allowed: BTreeMap<&str, &[&str]> = OURS.iter().copied().collect();
+    let names: BTreeSet<&str> = metadata.packages.iter().map(|package| short(&package.name)).collect();
     ensure!(
         names == allowed.keys().copied().collect(),
         "the rules know other crates than the workspace has: {names:?}"
     );
     for package in &metadata.packages {
         for dependency in dependencies(package).intersection(&names) {
-            let name = package.name.as_str();
+            let name = short(&package.name);
             ensure!(allowed[name].contains(dependency), "{name} must not depend on {dependency}");
         }
     }
@@ -143,7 +110,7 @@ fn our_crates_depend_on_each_other_only_downwards() -> Result<()> {
 #[test]
 fn crates_of_others_stay_behind_their_walls() -> Result<()> {
     for package in &metadata()?.packages {
-        let (name, dependencies) = (package.name.as_str(), dependencies(package));
+        let (name, dependencies) = (short(&package.name), dependencies(package));
         for (dependency, allowed) in OTHERS {
             ensure!(
                 !dependencies.contains(dependency) || allowed.contains(&name),
@@ -157,8 +124,7 @@ fn crates_of_others_stay_behind_their_walls() -> Result<()> {
 #[test]
 fn proto_speaks_grpc_only_when_asked() -> Result<()> {
     let metadata = metadata()?;
-    let proto =
-        metadata.packages.iter().find(|package| package.name.as_str() == "twinrail-proto").context("no proto")?;
+    let proto = metadata.packages.iter().find(|package| short(&package.name) == "proto").context("no proto")?;
     for dependency in proto.dependencies.iter().filter(|it| it.name.starts_with("tonic")) {
         let build = dependency.kind.as_deref() == Some("build");
         ensure!(dependency.optional || build, "proto's {} must be behind its feature", dependency.name);
@@ -183,7 +149,7 @@ fn the_product_alone_is_built_without_test_doubles() -> Result<()> {
 #[test]
 fn failover_has_no_runtime_no_randomness_and_no_sockets() -> Result<()> {
     let metadata = metadata()?;
-    let failover = metadata.packages.iter().find(|package| package.name.as_str() == "twinrail-failover");
+    let failover = metadata.packages.iter().find(|package| short(&package.name) == "failover");
     let failover = failover.context("no failover")?;
     let dependencies = dependencies(failover);
     for forbidden in NOT_IN_FAILOVER {
@@ -308,7 +274,7 @@ fn outside_code_blocks(text: &str) -> String {
 /// A module in an import cycle cannot be understood without reading the whole cycle.
 #[test]
 fn modules_import_each_other_in_one_direction() -> Result<()> {
-    for package in metadata()?.packages.iter().filter(|it| WITHOUT_CIRCLES.contains(&it.name.as_str())) {
+    for package in metadata()?.packages.iter().filter(|it| WITHOUT_CIRCLES.contains(&short(&it.name))) {
         let folder = package.manifest_path.parent().context("a package without a folder")?.join("src");
         let modules: BTreeMap<Vec<String>, String> =
             sources(&folder)?.into_iter().map(|(path, text)| (module(&folder, &path), text)).collect();

@@ -9,9 +9,10 @@ use std::sync::mpsc;
 use anyhow::{Context, Result, bail};
 use clap::Args;
 use serde::Deserialize;
-use twinrail::config::ServerConfig;
-use twinrail::{agent, telemetry};
+use twinrail_agent as agent;
 use twinrail_chaos_tests::lab::security::certify_server;
+use twinrail_common::config::ServerConfig;
+use twinrail_common::telemetry;
 use twinrail_datapath::edge::memory::MemoryEdges;
 use twinrail_proto::domain::Rail;
 

@@ -3,7 +3,7 @@
 use std::cell::Cell;
 use std::sync::atomic::{AtomicI64, Ordering};
 
-use twinrail::clock::Clocks;
+use twinrail_common::clock::Clocks;
 use twinrail_failover::Moment;
 use twinrail_proto::domain::UnixMillis;
 

@@ -9,11 +9,11 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::sync::mpsc;
 use turmoil::net::UdpSocket;
-use twinrail::director::FramePath;
 use twinrail_datapath::liveness::{Change, Liveness};
 use twinrail_datapath::{
     Carry, Counters, DatapathKind, DirectorTable, Event, Grant, Machine, PathState, PublishReport, Tempo,
 };
+use twinrail_director::FramePath;
 use twinrail_proto::domain::{Name, Rail, UplinkState};
 use twinrail_proto::rail::{Hello, Incarnation};
 
@@ -70,7 +70,7 @@ pub fn server_hello(server: u8) -> [u8; 2] {
 }
 
 fn now() -> u64 {
-    twinrail::clock::now().as_nanos()
+    twinrail_common::clock::now().as_nanos()
 }
 
 fn name(director: u8) -> Name {

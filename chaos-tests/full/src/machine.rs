@@ -12,9 +12,9 @@ use rand::{Rng, SeedableRng};
 use tokio::sync::broadcast::error::RecvError;
 use tokio::sync::mpsc;
 use tokio::time::Instant;
-use twinrail::clock::unix_millis;
-use twinrail::config::{DirectorConfig, INTERNAL_PORT, InitialDirector, Rails, TimingSettings};
-use twinrail::director::{Cluster, Director, Environment, RaftSettings, Vhbas};
+use twinrail_common::clock::unix_millis;
+use twinrail_common::config::{DirectorConfig, INTERNAL_PORT, InitialDirector, Rails, TimingSettings};
+use twinrail_director::{Cluster, Director, Environment, RaftSettings, Vhbas};
 use twinrail_proto::domain::{DirectorId, DirectorRole, Name, Rail};
 use twinrail_raft_store::store::{Backup, Checks, Identity, Notice, StateView, Store, Workers};
 
@@ -196,8 +196,8 @@ impl Machine {
             frames: frames.clone(),
             news: heard,
             vhbas: Vhbas::idle(name(self.number))?,
-            dial: twinrail::link::Dial::new(wire::dial),
-            security: twinrail::director::Security::open(twinrail::config::Mode::OpenOnPurpose),
+            dial: twinrail_common::link::Dial::new(wire::dial),
+            security: twinrail_director::Security::open(twinrail_common::config::Mode::OpenOnPurpose),
             raft: self.raft,
         };
         let mut director = Director::start(self.config(id, join, alone), environment).await?;

@@ -12,7 +12,7 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tonic::transport::server::{Connected, TcpConnectInfo};
 use tonic::transport::{Channel, Endpoint, Uri};
 use turmoil::net::{TcpListener, TcpStream};
-use twinrail::config::INTERNAL_PORT;
+use twinrail_common::config::INTERNAL_PORT;
 use twinrail_proto::domain::{Rail, RailAddresses};
 
 pub const API_PORT: u16 = 7400;

@@ -8,8 +8,8 @@ use parking_lot::Mutex;
 use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
 use turmoil::{Builder, Sim};
-use twinrail::config::TimingSettings;
-use twinrail::director::RaftSettings;
+use twinrail_common::config::TimingSettings;
+use twinrail_director::RaftSettings;
 
 use super::bugs::Bug;
 use super::clients::operator::Order;

@@ -48,7 +48,7 @@ const TRIALS: [Trial; 19] = [
     trial("lab", "kernel_datapath::user_space_switches", "AB", 900),
     trial("lab", "qos::rdma_clusters", "AB", 900),
     trial("lab", "vhba_check::nothing_acknowledged", "AB", 900),
-    trial("twinrail", "agent::vhba::tests::last_process::", "", 300),
+    trial("twinrail_agent", "vhba::tests::last_process::", "", 300),
     trial("lab", "permits::the_watchdog", "", 900),
     trial("lab", "scsi_disks::", "", 3000),
     trial("lab", "fibre_channel::", "", 3600),

@@ -14,7 +14,6 @@
 //!
 //! * `export` and `apply` represent the resources as one file (`cluster_file`).
 //! * `web` serves the web UI and forwards its calls.
-//! * [`survey`] has the checks of an upgrade, which the directors use too.
 //! * Every method of the API has a command.
 //! * Doc comments on clap items are the help texts. `help` adds the examples and lists the exit statuses.
 //! * Standard output has only the result; all other text goes to standard error.
@@ -36,7 +35,6 @@ mod options;
 mod output;
 mod session;
 mod spec;
-pub mod survey;
 mod text;
 mod web;
 
@@ -50,7 +48,7 @@ pub use commands::{ClusterCommand, DirectorCommand, QosCommand, ServerCommand};
 pub use help::with_examples;
 pub use options::{CaFile, Format, Options, Precondition};
 pub use output::{render, say, table};
-pub use text::{read_secret, rough};
+pub use text::rough;
 
 use commands::{
     EventCommand, FailoverCommand, ProblemCommand, ProfileCommand, SanCommand, TaskCommand, TokenCommand, UserCommand,

@@ -1,37 +1,12 @@
 //! Formatting and parsing of names, sizes, times and durations.
 
 use std::collections::BTreeMap;
-use std::io::Error;
-use std::io::ErrorKind::UnexpectedEof;
 use std::time::{Duration, SystemTime};
 
 use prost_types::Timestamp;
+pub use twinrail_common::names::{NOTHING, or_nothing, short};
 use twinrail_proto::domain::ResourceKind;
 use twinrail_proto::grpc::v1;
-
-/// Placeholder for an empty value.
-pub const NOTHING: &str = "-";
-
-/// Shortens `lans/prod` to `prod`, and `profiles/web-1/vnics/eth0` to `web-1/eth0`.
-pub fn short(name: &str) -> String {
-    match name.split('/').collect::<Vec<_>>()[..] {
-        [_, profile, _, adapter] => format!("{profile}/{adapter}"),
-        [_, own] => own.to_owned(),
-        _ => or_nothing(name),
-    }
-}
-
-/// The first line of a file, without a byte order mark. An empty one is an error of the kind [`UnexpectedEof`].
-pub fn read_secret(file: &std::path::Path) -> std::io::Result<String> {
-    let text = std::fs::read_to_string(file)?;
-    let line = text.trim_start_matches('\u{feff}').lines().next().filter(|it| !it.is_empty());
-    line.map(str::to_owned)
-        .ok_or_else(|| Error::new(UnexpectedEof, "the first line is empty; it must contain the secret"))
-}
-
-pub fn or_nothing(text: &str) -> String {
-    if text.is_empty() { NOTHING.to_owned() } else { text.to_owned() }
-}
 
 /// Expands `prod` to `lans/prod`. A full name is returned unchanged.
 pub fn full(kind: ResourceKind, name: &str) -> String {
@@ -216,13 +191,6 @@ mod tests {
         assert_eq!(full(ResourceKind::Lan, "prod"), "lans/prod");
         assert_eq!(full(ResourceKind::Lan, "lans/prod"), "lans/prod");
         assert_eq!(full(ResourceKind::Lan, "lansx"), "lans/lansx");
-    }
-
-    /// The API would interpret an empty secret as "keep the current secret".
-    #[test]
-    fn an_empty_secret_is_refused() {
-        let said = read_secret("/dev/null".as_ref()).unwrap_err().to_string();
-        assert_eq!(said, "the first line is empty; it must contain the secret");
     }
 
     #[test]

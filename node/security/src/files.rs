@@ -24,6 +24,15 @@ fn cannot(operation: &'static str, path: &Path) -> impl FnOnce(io::Error) -> Sec
     move |source| SecurityError::File { operation, path: path.to_owned(), source }
 }
 
+/// The first line of a file, without a byte order mark. An empty line gives [`io::ErrorKind::UnexpectedEof`].
+pub fn read_secret(file: &Path) -> io::Result<String> {
+    let text = fs::read_to_string(file)?;
+    let line = text.trim_start_matches('\u{feff}').lines().next().filter(|it| !it.is_empty());
+    line.map(str::to_owned).ok_or_else(|| {
+        io::Error::new(io::ErrorKind::UnexpectedEof, "the first line is empty; it must contain the secret")
+    })
+}
+
 pub fn create_folder(folder: &Path) -> Result<(), SecurityError> {
     DirBuilder::new().recursive(true).mode(0o700).create(folder).map_err(cannot("create", folder))
 }

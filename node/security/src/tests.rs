@@ -179,3 +179,10 @@ fn the_chain_of_an_intermediate_ca_reaches_other_directors_and_clients() {
     credentials(folder.path(), &joined, &joined, now());
     assert_eq!(std::fs::read_to_string(folder.path().join(files::CA_CERTIFICATE)).unwrap(), own + &root);
 }
+
+/// The API would interpret an empty secret as "keep the current secret".
+#[test]
+fn an_empty_secret_is_refused() {
+    let said = crate::files::read_secret("/dev/null".as_ref()).unwrap_err().to_string();
+    assert_eq!(said, "the first line is empty; it must contain the secret");
+}

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use serde::de::DeserializeOwned;
-use twinrail::config::{Check, ConfigError, DirectorConfig, ServerConfig, VhbaSettings, load, rails_config};
+use twinrail_common::config::{Check, ConfigError, DirectorConfig, ServerConfig, VhbaSettings, load, rails_config};
 
 fn load_text<T: DeserializeOwned + Check>(text: &str) -> Result<T, ConfigError> {
     let file = tempfile::NamedTempFile::new().unwrap();

@@ -5,7 +5,7 @@ use std::os::unix::process::ExitStatusExt;
 use std::path::Path;
 use std::process::{Command, Output};
 
-use twinrail::config::{DirectorConfig, load};
+use twinrail_common::config::{DirectorConfig, load};
 use twinrail_proto::domain::DirectorId;
 use twinrail_raft_store::store::disk::{Change, Disk, SledDisk};
 use twinrail_raft_store::store::{Checks, Identity, Store};

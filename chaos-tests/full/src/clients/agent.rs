@@ -8,7 +8,7 @@ use futures::StreamExt;
 use futures::channel::mpsc;
 use tonic::{Status, Streaming};
 use turmoil::net::UdpSocket;
-use twinrail::link::Identity;
+use twinrail_common::link::Identity;
 use twinrail_proto::domain::Rail;
 use twinrail_proto::grpc::internal::v1::agent_message::Message;
 use twinrail_proto::grpc::internal::v1::agent_service_client::AgentServiceClient;

@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use twinrail::director::{ClusterStatus, Vote};
+use twinrail_director::{ClusterStatus, Vote};
 
 use crate::clock::{Nanos, SECOND};
 use crate::wire::host;
@@ -66,7 +66,7 @@ impl ShownIsTrue {
 mod tests {
     use std::time::Duration;
 
-    use twinrail::director::DirectorStatus;
+    use twinrail_director::DirectorStatus;
     use twinrail_proto::domain::{Name, Revision, Timing};
 
     use super::*;

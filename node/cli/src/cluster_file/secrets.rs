@@ -2,8 +2,9 @@
 
 use std::path::PathBuf;
 
+use twinrail_security::files::read_secret;
+
 use super::entries::{Chap, San, Secrets};
-use crate::text::read_secret;
 
 /// Reads the secrets and removes their paths from `san`, so that it can be compared with the cluster's SAN.
 pub fn take_secrets(san: &mut San, before: Option<&San>) -> Result<Secrets, String> {

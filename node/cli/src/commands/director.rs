@@ -3,13 +3,14 @@
 use std::time::SystemTime;
 
 use clap::{Args, Subcommand, ValueEnum};
+use twinrail_common::drain::would_stay;
 use twinrail_proto::domain::ResourceKind;
 use twinrail_proto::grpc::json::to_json;
 use twinrail_proto::grpc::v1;
 
 use super::cluster::uplink_table;
 use super::description::{DescriptionOption, description_fact};
-use super::drain::{before, until_empty, would_stay};
+use super::drain::{before, until_empty};
 use super::grace::confirmation_fact;
 use super::verbs::{Change, Content, Create, Resource, ResourceCommands, Spelling, Verb, present};
 use super::{stamp_facts, task};

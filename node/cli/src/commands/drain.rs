@@ -3,10 +3,11 @@
 //! The client follows the drain's task. Without one, it polls until the director has no adapters and is not the leader.
 //! It then reports the moves, or on timeout the remaining adapters and whether another director could serve them.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
+use twinrail_common::drain::{Homes, would_move};
 use twinrail_proto::grpc::v1;
 
 use super::task;
@@ -17,9 +18,6 @@ use crate::text::short;
 /// Polling interval. A drain takes tens of milliseconds, and frequent polling slows it down.
 const LOOK_AGAIN: Duration = Duration::from_millis(200);
 const ALL_PROFILES: &str = "profiles/-";
-
-/// Maps adapters to their homes, both by resource name.
-pub type Homes = BTreeMap<String, String>;
 
 /// The state before the drain.
 #[derive(Clone)]
@@ -126,19 +124,6 @@ async fn could_go(session: &Session, director: &str, left: &BTreeSet<String>) ->
     Ok(would_move(&effects).filter(|name| left.contains(*name)).map(ToOwned::to_owned).collect())
 }
 
-fn would_move(effects: &[v1::Effect]) -> impl Iterator<Item = &str> {
-    effects.iter().filter(|it| it.field == "home").map(|it| it.resource.as_str())
-}
-
-/// Lists the adapters that a drain would not move, which a dry run's effects omit.
-pub fn would_stay(director: &str, homes: &Homes, effects: &[v1::Effect]) -> Option<String> {
-    let moves: BTreeSet<&str> = would_move(effects).collect();
-    let stays = homes.iter().filter(|(name, home)| *home == director && !moves.contains(name.as_str()));
-    let stays: Vec<String> = stays.map(|(name, _)| short(name)).collect();
-    (!stays.is_empty())
-        .then(|| format!("would stay on {}: {}: no other director is available", short(director), stays.join(", ")))
-}
-
 fn not_empty(
     time: Duration,
     director: &str,
@@ -168,6 +153,8 @@ fn not_empty(
 
 #[cfg(test)]
 mod tests {
+    use twinrail_common::drain::would_stay;
+
     use super::*;
 
     const D1: &str = "directors/d1";

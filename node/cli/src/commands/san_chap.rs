@@ -5,10 +5,10 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use twinrail_proto::domain::Wwn;
 use twinrail_proto::grpc::v1;
+use twinrail_security::files::read_secret;
 
 use crate::failure::Failure;
 use crate::spec::{Words, each};
-use crate::text::read_secret;
 
 #[derive(Args, Debug, Default)]
 pub struct ChapSettings {

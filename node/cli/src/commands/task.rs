@@ -5,6 +5,7 @@ use std::time::{Duration, SystemTime};
 use clap::Subcommand;
 use tokio::time::{Instant, sleep};
 use tonic::Code;
+use twinrail_common::upgrade::STEP_TIMEOUT;
 use twinrail_proto::grpc::v1::{self, TaskAction, TaskKind, TaskState};
 
 use crate::failure::Failure;
@@ -12,8 +13,6 @@ use crate::output::Readable;
 use crate::session::{Session, act, list_all};
 use crate::text::{age, in_collection, or_nothing, short, some_names, time, word};
 
-/// The default time for each step of an upgrade. A director with a large store needs a while to start.
-pub const STEP_TIMEOUT: Duration = Duration::from_secs(120);
 const POLL: Duration = Duration::from_millis(200);
 
 #[derive(Subcommand, Debug)]

@@ -2,7 +2,7 @@
 
 use anyhow::{Result, ensure};
 use serde::de::DeserializeOwned;
-use twinrail::config::{DirectorConfig, ServerConfig};
+use twinrail_common::config::{DirectorConfig, ServerConfig};
 
 use super::page;
 

@@ -2,7 +2,7 @@
 //!
 //! | module | job |
 //! |---|---|
-//! | `control` | drives `twinrail_control`, as `node/src/director/control` does |
+//! | `control` | drives `twinrail_control`, as `node/director/src/control` does |
 //! | `log`, `election` | applies what is committed, takes snapshots, stands for election |
 //! | `lease`, `grace`, `agents` | send the core's messages to other directors and to servers |
 //! | `calls`, `planning` | the API |

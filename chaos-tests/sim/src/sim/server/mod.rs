@@ -1,4 +1,4 @@
-//! A simulated server. Its agent decides with the product's code, and the glue follows `node/src/agent`. Its vNICs send
+//! A simulated server. Its agent decides with the product's code, and the glue follows `node/agent/src`. Its vNICs send
 //! and respond; its vHBAs' initiators write and read.
 
 mod choice;

@@ -7,13 +7,13 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
+use twinrail_common::upgrade::{FIRST_REPORTS, Processes, Survey};
 use twinrail_proto::grpc::v1;
 
 use super::{cluster, step_timeout};
 use crate::commands::drain;
 use crate::failure::Failure;
 use crate::session::{Session, list_all};
-use crate::survey::{FIRST_REPORTS, Processes, Survey};
 use crate::text::short;
 
 const POLL: Duration = Duration::from_millis(250);

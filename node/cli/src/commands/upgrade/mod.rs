@@ -7,6 +7,7 @@ mod by_client;
 use std::time::Duration;
 
 use clap::Args;
+use twinrail_common::upgrade::STEP_TIMEOUT;
 use twinrail_proto::grpc::v1;
 
 use super::task;
@@ -14,7 +15,6 @@ use crate::Format;
 use crate::failure::Failure;
 use crate::output::{print_json, say};
 use crate::session::{Session, act, list_all, send};
-use crate::survey::STEP_TIMEOUT;
 use crate::text::short;
 
 #[derive(Args, Debug)]

@@ -1,0 +1,133 @@
+//! What a disk holds. Formatting is advised only for a disk that was read and is blank.
+
+use std::path::Path;
+use std::time::Duration;
+
+use tokio::process::Command;
+use twinrail_common::status::reason::problem;
+use twinrail_proto::grpc::v1::{Problem, Reason};
+
+use super::command::tool;
+
+/// Longer than I/O waits for a director or an array by default.
+const TIMEOUT: Duration = Duration::from_secs(600);
+/// The number of bytes at each end of a disk that must be zero. Known formats have their signatures there.
+const BLANK_BYTES: u64 = 1 << 20;
+
+#[derive(Debug, PartialEq)]
+pub struct FileSystem {
+    /// As `mount --types` takes it.
+    pub kind: String,
+    /// Empty if it has none.
+    pub uuid: String,
+}
+
+/// The file system on a block device. `label` names the device in errors.
+pub async fn file_system(device: &Path, label: &str) -> Result<FileSystem, Problem> {
+    // The device stays open, so its cache may be older than what another server has written.
+    run(Command::new("blockdev").arg("--flushbufs").arg(device)).await.map_err(|cause| unreadable(label, &cause))?;
+    identify(device, label).await
+}
+
+/// Fails unless both ends of the device can be read. Returns whether they are all zeros.
+pub async fn is_blank(device: &Path, label: &str) -> Result<bool, Problem> {
+    let size = match device.metadata() {
+        Ok(metadata) if metadata.is_file() => Ok(metadata.len().to_string()),
+        _ => run(Command::new("blockdev").arg("--getsize64").arg(device)).await,
+    };
+    let size: u64 = size.and_then(|text| text.parse().map_err(|_| text)).map_err(|cause| unreadable(label, &cause))?;
+    let mut is_blank = true;
+    for offset in [0, size.saturating_sub(BLANK_BYTES)] {
+        let mut compare = Command::new("cmp");
+        compare.arg(format!("--bytes={}", size.min(BLANK_BYTES))).arg(format!("--ignore-initial={offset}:0"));
+        match run(compare.arg(device).arg("/dev/zero")).await {
+            Ok(_) => {}
+            Err(cause) if cause.contains("(exit status: 1)") => is_blank = false,
+            Err(cause) => {
+                return Err(unreadable(label, cause.split_once("): cmp: ").map_or(&cause, |(_, error)| error)));
+            }
+        }
+    }
+    Ok(is_blank)
+}
+
+async fn identify(device: &Path, label: &str) -> Result<FileSystem, Problem> {
+    let mut blkid = Command::new("blkid");
+    blkid.args(["--probe", "--output", "export"]);
+    blkid.args(["TYPE", "USAGE", "UUID", "PTTYPE"].map(|tag| format!("--match-tag={tag}"))).arg(device);
+    let probed = run(&mut blkid).await;
+    let tags = probed.as_deref().unwrap_or_default();
+    let tag = |key: &str| tags.split(' ').find_map(|pair| pair.strip_prefix(key)).map(str::to_owned);
+    let other = |text: String| Err(problem(Reason::DiskHasOtherData, format!("{label} {text}")));
+    match (tag("TYPE="), tag("PTTYPE=")) {
+        (Some(kind), _) if tag("USAGE=").as_deref() == Some("filesystem") => {
+            return Ok(FileSystem { kind, uuid: tag("UUID=").unwrap_or_default() });
+        }
+        (Some(kind), _) => {
+            return other(format!(
+                "holds {kind}, which is not a file system. Remove the mount, and let the service open the disk"
+            ));
+        }
+        (None, Some(table)) => return other(format!("has a {table} partition table; name a partition in the mount")),
+        (None, None) => {}
+    }
+    // blkid reports a read error in the same way as a disk without a signature: with status 2.
+    match (is_blank(device, label).await?, probed) {
+        (_, Err(cause)) if cause.contains("(exit status: 8)") => {
+            other("has several signatures; list them with `wipefs` on the server".to_owned())
+        }
+        (_, Err(cause)) if !cause.ends_with("(exit status: 2)") => Err(unreadable(label, &cause)),
+        (false, _) => {
+            other("holds data in an unknown format, or a damaged file system; check the LUN mapping".to_owned())
+        }
+        (true, _) => {
+            let text =
+                format!("{label} is blank, and has no file system. Format it on the server: Twinrail never does");
+            Err(problem(Reason::NoFileSystem, text))
+        }
+    }
+}
+
+async fn run(command: &mut Command) -> Result<String, String> {
+    tool(command, "", TIMEOUT).await
+}
+
+fn unreadable(label: &str, cause: &str) -> Problem {
+    problem(Reason::DiskUnreadable, format!("cannot read {label}: {cause}; check the array and `twinrail vhba show`"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// What is found on an image of 4 MiB after the script has written to `$0`.
+    async fn found(script: &str) -> Result<FileSystem, Problem> {
+        let image = tempfile::NamedTempFile::new().unwrap();
+        image.as_file().set_len(4 << 20).unwrap();
+        run(Command::new("sh").args(["-ec", script]).arg(image.path())).await.unwrap();
+        identify(image.path(), "LUN 1").await
+    }
+
+    #[tokio::test]
+    async fn only_a_blank_disk_is_to_be_formatted() {
+        let write = |bytes: &str, offset: u64| format!("printf '{bytes}' | dd of=$0 bs=1 seek={offset} conv=notrunc");
+        let partitions = format!("{}; {}", write(r"\203\0\0\0\0\10\0\0\0\10", 450), write(r"\125\252", 510));
+        for (script, reason, words) in [
+            ("true".to_owned(), Reason::NoFileSystem, "is blank"),
+            (write(r"LUKS\272\276\0\1", 0), Reason::DiskHasOtherData, "holds crypto_LUKS"),
+            ("mkswap $0".to_owned(), Reason::DiskHasOtherData, "holds swap"),
+            (partitions, Reason::DiskHasOtherData, "a dos partition table"),
+            (write("x", 70_000), Reason::DiskHasOtherData, "unknown format"),
+            (write("x", (4 << 20) - 1), Reason::DiskHasOtherData, "unknown format"),
+        ] {
+            let problem = found(&script).await.unwrap_err();
+            assert!(problem.reason() == reason && problem.text.contains(words), "{script}: {problem:?}");
+            assert_eq!(problem.text.contains("Format it"), reason == Reason::NoFileSystem, "{script}");
+        }
+        let uuid = "11111111-2222-3333-4444-555555555555".to_owned();
+        assert_eq!(
+            found(&format!("mkfs.ext4 -q -U {uuid} $0")).await,
+            Ok(FileSystem { kind: "ext4".to_owned(), uuid })
+        );
+    }
+}

@@ -1,0 +1,410 @@
+//! The applications of the profiles on this server: their addresses, mounts and services.
+//!
+//! ```text
+//!   assignment ──▶ Plan ─┐                     arrival:   devices ─▶ addresses ─▶ mounts ─▶ start
+//!                        ├─▶ Supervisor ─▶ Setup
+//!   devices' state ──────┘        │            departure: stop ─▶ unmount; the release then removes the rest
+//!                                 └─▶ Progress ──▶ report to the directors
+//! ```
+//!
+//! * A new agent adopts what the previous one set up. Until it has an assignment, it only enforces [`permits`].
+//! * What is set up is observed, and repaired: see [`address_keeper`], [`monitor`] and the supervisor's `recovery`.
+//! * A profile that is no longer assigned has been fenced. Its service is stopped and its mounts are dropped.
+//! * A new address or a writable disk is used only after the directors have committed the profile's claim on it.
+//! * The cluster supplies only names and numbers. Commands and paths come from this server's configuration.
+
+mod address_keeper;
+pub mod addresses;
+mod cgroup;
+mod check;
+mod command;
+mod contents;
+mod continuity;
+mod kernel_log;
+mod monitor;
+mod mount_point;
+mod mounts;
+mod permits;
+mod plan;
+mod probes;
+mod progress;
+mod root_disk;
+mod service;
+mod setup;
+pub mod shutdown;
+mod supervisor;
+mod survey;
+mod systemctl;
+mod units;
+mod watchdog;
+mod writers;
+
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+use tokio::sync::{Notify, watch};
+use tokio::task::JoinSet;
+use twinrail_common::clock;
+use twinrail_common::config::{ApplicationConfig, ServerConfig};
+use twinrail_common::status::reason::problem;
+use twinrail_failover::spares::Defined;
+use twinrail_proto::domain::Name;
+use twinrail_proto::grpc::convert::{write_address_claims, write_disk_claims};
+use twinrail_proto::grpc::internal::v1::{ApplicationReport, DefinedApplication};
+use twinrail_proto::grpc::v1::{ApplicationState, ApplicationStatus, Problem, Reason};
+
+use super::AgentError;
+use super::state_dir::{LINGERS, known_machine_id, lock, machine_id};
+use super::status::Status;
+use super::system::System;
+pub use continuity::Continuity;
+use permits::Permits;
+pub use plan::Assigned;
+use progress::Progress;
+use setup::Setup;
+use shutdown::Shutdown;
+use supervisor::{Situation, Supervisor, Wanted};
+
+/// Ten years stand for no limit, and overflow no deadline.
+const UNLIMITED_S: u64 = 10 * 365 * 86_400;
+
+/// By profile.
+pub type Plans = BTreeMap<Name, Assigned>;
+
+pub struct Applications {
+    pub shared: Arc<Shared>,
+    mount_timeout_s: u64,
+    plans: Plans,
+    supervised: BTreeMap<Name, Supervised>,
+    _tasks: JoinSet<()>,
+}
+
+struct Supervised {
+    wanted: watch::Sender<Wanted>,
+    progress: watch::Receiver<Option<Progress>>,
+    _task: JoinSet<()>,
+}
+
+/// What all supervisors, the inspector and the directors' streams share.
+pub struct Shared {
+    /// Set on a diskless server.
+    pub system: Option<System>,
+    defined: Vec<ApplicationConfig>,
+    /// The last [`survey`] of each of them.
+    surveyed: Mutex<BTreeMap<Name, Defined>>,
+    mount_dir: PathBuf,
+    records: PathBuf,
+    /// The rail addresses of this server and its directors.
+    rails: Mutex<Vec<IpAddr>>,
+    /// The profile that uses each exclusive application.
+    users: Mutex<BTreeMap<Name, Name>>,
+    pub permits: Permits,
+    shutdown: watch::Sender<Shutdown>,
+    /// The problems that are reported for the server, by their source.
+    problems: Mutex<BTreeMap<String, Vec<Problem>>>,
+    /// Notified when a report changes.
+    pub news: Notify,
+}
+
+impl Applications {
+    pub fn new(config: &ServerConfig, machine_id: &str) -> Self {
+        let records = records(config, machine_id);
+        let inherited = Setup::profiles(&records);
+        let shared = Arc::new(Shared {
+            system: config.diskless.then(|| System::new(&config.state_dir)),
+            defined: config.applications.clone(),
+            surveyed: Mutex::default(),
+            mount_dir: config.mount_dir.clone(),
+            permits: Permits::load(&records, &inherited, clock::now()),
+            records,
+            rails: Mutex::default(),
+            users: Mutex::default(),
+            shutdown: watch::Sender::default(),
+            problems: Mutex::default(),
+            news: Notify::new(),
+        });
+        // All inherited units are claimed before any supervisor runs.
+        let supervisors: Vec<_> = inherited.into_iter().map(|profile| supervisor(profile, &shared)).collect();
+        let supervised = supervisors.into_iter().map(|start| start(Wanted::Unknown)).collect();
+        let mut tasks = JoinSet::new();
+        let asking = shared.clone();
+        tasks.spawn(async move { match asking.permits.keep_asking().await {} });
+        if config.applications.iter().any(|application| application.unit.is_some()) {
+            tasks.spawn(units::keep_checking(shared.clone()));
+        }
+        if !config.applications.is_empty() {
+            tasks.spawn(survey::keep_surveying(shared.clone()));
+        }
+        if let Some(path) = &config.watchdog {
+            tasks.spawn(watchdog::run(path.clone(), shared.clone()));
+        }
+        let mount_timeout_s = config.mount_timeout_s.unwrap_or(UNLIMITED_S);
+        Self { shared, mount_timeout_s, plans: Plans::new(), supervised, _tasks: tasks }
+    }
+
+    pub fn defined(&self) -> Vec<DefinedApplication> {
+        let surveyed = self.shared.surveyed.lock();
+        let write = |config: &ApplicationConfig| {
+            let Defined { defect, uid, .. } = surveyed.get(&config.name).cloned().unwrap_or_default();
+            DefinedApplication {
+                name: config.name.to_string(),
+                exclusive: config.is_exclusive() || self.shared.is_diskless(),
+                boots: self.shared.is_diskless(),
+                defect: defect.unwrap_or_default(),
+                uid,
+            }
+        };
+        self.shared.defined.iter().map(write).collect()
+    }
+
+    /// The timeout of vHBAs with mounts. `None`: the ordinary ones apply, so that an outage does not block a shutdown.
+    pub fn mount_timeout_s(&self) -> Option<u64> {
+        (!self.is_shutting_down()).then_some(self.mount_timeout_s)
+    }
+
+    pub fn assign(&mut self, plans: Plans, rails: Vec<IpAddr>) {
+        let protected = plans.iter().filter(|(_, assigned)| assigned.plan.needs_permit);
+        let protected: Vec<_> = protected.map(|(profile, assigned)| (profile, assigned.plan.bound_since)).collect();
+        self.shared.permits.need(&protected);
+        *self.shared.rails.lock() = rails;
+        self.plans = plans;
+    }
+
+    /// Adds each vNIC's addresses and routes.
+    pub fn with_addresses(&self, mut status: Status) -> Status {
+        let nics: BTreeMap<_, _> =
+            self.plans.values().flat_map(|it| &it.plan.nics).map(|it| (it.adapter, it)).collect();
+        for adapter in &mut status.adapters {
+            if let Some(nic) = nics.get(&adapter.id) {
+                (adapter.addresses, adapter.routes) = (nic.addresses.clone(), nic.routes.clone());
+            }
+        }
+        status
+    }
+
+    pub fn is_idle(&self) -> bool {
+        self.plans.is_empty() && self.supervised.is_empty() && !self.is_shutting_down()
+    }
+
+    /// Whether a release of the profile must not be acknowledged yet, because its protected service may be running.
+    /// In a live move, the hypervisor has already paused the guest.
+    pub fn delays_release(&self, profile: &Name) -> bool {
+        let progress = self.supervised.get(profile).map(|supervised| supervised.progress.borrow());
+        let is_live = progress.is_some_and(|it| it.as_ref().is_some_and(|progress| progress.plan.prepared_elsewhere));
+        !is_live && self.shared.permits.in_use(profile).is_some()
+    }
+
+    /// Passes the plans and the state of their devices on to the supervisors. Call it whenever either may have changed.
+    pub fn follow(&mut self, status: &Status) {
+        if self.is_shutting_down() {
+            let running = self.plans.values_mut().filter(|assigned| assigned.plan.stopping_since == 0);
+            running.for_each(|assigned| assigned.plan.stopping_since = u64::MAX);
+        }
+        if status.assigned {
+            self.supervise(status);
+        }
+        // Without an assignment no disk can fail over, so `server leave` may as well do the work.
+        if *self.shared.shutdown.borrow() == Shutdown::Requested && (!status.assigned || self.have_departed()) {
+            let luns = status.adapters.iter().flat_map(|adapter| &adapter.luns).filter(|lun| !lun.device.is_empty());
+            self.shared.shutdown.send_replace(Shutdown::Departed(luns.map(|lun| lun.device.clone().into()).collect()));
+        }
+    }
+
+    fn supervise(&mut self, status: &Status) {
+        self.supervised.retain(|_, it| !it.wanted.is_closed());
+        let wanted = |profile: &Name| match self.plans.get(profile).cloned() {
+            Some(Assigned { plan, granted, revision: _ }) => {
+                Wanted::Here(Box::new(Situation { devices: plan.devices(profile, status), plan, granted }))
+            }
+            None => Wanted::Gone,
+        };
+        for profile in self.plans.keys() {
+            if !self.supervised.contains_key(profile) {
+                self.supervised.extend([supervisor(profile.clone(), &self.shared)(wanted(profile))]);
+            }
+        }
+        for (profile, supervised) in &self.supervised {
+            supervised.wanted.send_if_modified(|last| std::mem::replace(last, wanted(profile)) != *last);
+        }
+    }
+
+    fn is_shutting_down(&self) -> bool {
+        *self.shared.shutdown.borrow() != Shutdown::NotRequested
+    }
+
+    fn have_departed(&self) -> bool {
+        self.supervised.keys().all(|profile| {
+            let state = self.plans.get(profile).map(|assigned| self.progress(profile, assigned).state());
+            matches!(state, Some(ApplicationState::Stopped | ApplicationState::Failed))
+        })
+    }
+
+    /// A supervisor that is still busy with an older plan has done nothing of the newest one.
+    fn progress(&self, profile: &Name, Assigned { plan, .. }: &Assigned) -> Progress {
+        let progress = self.supervised.get(profile).and_then(|it| it.progress.borrow().clone());
+        progress.filter(|it| it.plan == *plan).unwrap_or_else(|| Progress::new(plan.clone()))
+    }
+
+    pub fn reports(&self) -> Vec<ApplicationReport> {
+        let report = |(profile, assigned): (&Name, &Assigned)| {
+            let progress = self.progress(profile, assigned);
+            let mount_directory = self.shared.mount_dir.join(profile.as_str()).display().to_string();
+            let findings = progress.findings.clone();
+            ApplicationReport {
+                uid: findings.uid.filter(|_| !assigned.plan.mounts.is_empty()),
+                is_stable: findings.condition.is_stable,
+                never_started: findings.condition.never_started,
+                is_exhausted: findings.condition.is_exhausted,
+                profile: profile.to_string(),
+                revision: assigned.revision,
+                disks: progress.disks.as_ref().map(write_disk_claims),
+                addresses: progress.addresses.as_ref().map(write_address_claims),
+                status: Some(ApplicationStatus {
+                    state: progress.state().into(),
+                    steps: progress.steps,
+                    mount_directory,
+                    restarts: findings.restarts,
+                    recovery_problem: findings.gave_up,
+                    warnings: Vec::from_iter(findings.warning),
+                }),
+            }
+        };
+        self.plans.iter().map(report).collect()
+    }
+
+    pub fn problems(&self) -> Vec<Problem> {
+        self.shared.problems.lock().values().flatten().cloned().collect()
+    }
+}
+
+/// Creates a profile's supervisor, and returns the function that starts it.
+fn supervisor(profile: Name, shared: &Arc<Shared>) -> impl FnOnce(Wanted) -> (Name, Supervised) + use<> {
+    let (reports, progress) = watch::channel(None);
+    let supervisor = Supervisor::new(profile.clone(), shared.clone(), reports);
+    move |wanted| {
+        let (wanted, receiver) = watch::channel(wanted);
+        let mut task = JoinSet::new();
+        task.spawn(supervisor.run(receiver));
+        (profile, Supervised { wanted, progress, _task: task })
+    }
+}
+
+impl Shared {
+    pub fn is_diskless(&self) -> bool {
+        self.system.is_some()
+    }
+
+    /// Why a profile with this service could not run here. `uid`: the owner of its data.
+    pub async fn check_arrival(&self, service: &Name, uid: Option<u32>) -> Result<(), Problem> {
+        if let Some(obstacle) = survey::examine(self.application(service)?).await.obstacle(uid) {
+            return Err(problem(
+                Reason::ApplicationUnusable,
+                format!("cannot run application '{service}': {obstacle}"),
+            ));
+        }
+        self.users.lock().get(service).map_or(Ok(()), |user| Err(self.in_use(service, user)))
+    }
+
+    /// Whether the path is where the agent mounts file systems.
+    pub fn is_own_mount(&self, path: &Path) -> bool {
+        let directory = self.mount_dir.canonicalize().ok();
+        path.ancestors().nth(2).is_some_and(|it| Some(it) == directory.as_deref())
+    }
+
+    /// Replaces the problems of one source, and logs the new ones. A source is a profile, or begins with a dot.
+    fn set_problems(&self, source: &str, problems: Vec<Problem>) {
+        let before = self.problems.lock().insert(source.to_owned(), problems.clone()).unwrap_or_default();
+        problems.iter().filter(|problem| !before.contains(problem)).for_each(|new| tracing::warn!("{}", new.text));
+        if before != problems {
+            self.news.notify_one();
+        }
+    }
+
+    fn application(&self, name: &Name) -> Result<&ApplicationConfig, Problem> {
+        self.defined.iter().find(|it| it.name == *name).ok_or_else(|| {
+            let advice = match self.is_diskless() {
+                true => "it is diskless, and runs only the service `os`",
+                false => "add it to [[applications]] in its configuration, and restart its agent",
+            };
+            problem(Reason::ApplicationUnknown, format!("the server has no application '{name}'; {advice}"))
+        })
+    }
+
+    fn claim(&self, application: &ApplicationConfig, profile: &Name) -> Result<(), Problem> {
+        if !application.is_exclusive() && !self.is_diskless() {
+            return Ok(());
+        }
+        let mut users = self.users.lock();
+        // A kernel belongs to the profile from whose LUN it was loaded.
+        let owner = || self.system.as_ref().and_then(System::booted).map_or(profile.clone(), |stay| stay.profile);
+        let user = users.entry(application.name.clone()).or_insert_with(owner);
+        if user == profile { Ok(()) } else { Err(self.in_use(&application.name, user)) }
+    }
+
+    fn in_use(&self, application: &Name, user: &Name) -> Problem {
+        let text = match self.is_diskless() {
+            true => format!("the server runs the operating system of profile {user}; use another server"),
+            false => format!(
+                "profile {user} already uses the unit of application '{application}'; use a template unit, such as web@.service, or another server"
+            ),
+        };
+        problem(Reason::ApplicationInUse, text)
+    }
+
+    fn release(&self, profile: &Name) {
+        self.users.lock().retain(|_, user| user != profile);
+    }
+}
+
+/// No profile's name begins with a dot. Several agents may share `run_dir`.
+fn records(config: &ServerConfig, machine_id: &str) -> PathBuf {
+    config.vhba.run_dir.join(format!(".applications-{machine_id}"))
+}
+
+/// The units of this server's applications that are enabled, or running without a profile.
+pub async fn unmanaged_units(config: &ServerConfig) -> Vec<Problem> {
+    let records = records(config, &known_machine_id(&config.state_dir).unwrap_or_default());
+    units::unmanaged(&config.applications, &config.mount_dir, &records).await
+}
+
+/// Stops all services and unmounts their file systems, while no agent runs. Returns what failed.
+pub async fn stop_applications(config: &ServerConfig) -> Result<Vec<String>, AgentError> {
+    if !config.state_dir.exists() {
+        return Ok(Vec::new());
+    }
+    let _lock = lock(&config.state_dir, LINGERS).await?;
+    let machine_id = machine_id(&config.state_dir)?;
+    if config.vhba.scsi_disks {
+        super::device_daemon::remove_abandoned_disks(config, &machine_id).await;
+    }
+    let records = records(config, &machine_id);
+    let profiles = Setup::profiles(&records);
+    let permits = Permits::load(&records, &profiles, clock::now());
+    let stop = async |profile: Name| {
+        let mut setup = Setup::load(&records, &profile);
+        // No agent renews the permit any more.
+        let stopped = match permits.in_use(&profile) {
+            Some(permit) => setup.stop_or_kill(permit.kill_at()).await,
+            None => setup.stop().await,
+        };
+        if stopped.is_ok() {
+            permits.end_use(&profile);
+        }
+        if let Some(path) =
+            config.watchdog.as_ref().filter(|_| permits::reset_at(&permits.entries().borrow()).is_none())
+        {
+            watchdog::disarm(path).unwrap_or_else(|error| tracing::warn!(%error, "cannot stop the watchdog"));
+        }
+        let departed = match stopped {
+            Ok(()) => setup.unmount().await,
+            failed => failed,
+        };
+        setup.service = None;
+        _ = setup.remove().await;
+        departed.err().map(|problem| format!("profile {profile}: {}", problem.text))
+    };
+    Ok(futures::future::join_all(profiles.into_iter().map(stop)).await.into_iter().flatten().collect())
+}

@@ -1,0 +1,36 @@
+//! Mount points that no program can use while nothing is mounted on them, also after a power cut.
+//!
+//! The directory stays on the server's own disk, with mode 000 and the immutable attribute. Root can still enter it,
+//! but cannot write to it. A missing directory would not do, because programs create their data directories.
+
+use std::fs::{File, Permissions};
+use std::io;
+use std::os::unix::fs::PermissionsExt;
+use std::path::Path;
+
+use rustix::fs::{IFlags, ioctl_getflags, ioctl_setflags};
+
+use crate::vhba::is_mount_point;
+
+/// Creates the directory if necessary, and locks it unless a file system is mounted on it.
+pub fn prepare(path: &Path) -> io::Result<()> {
+    std::fs::create_dir_all(path)?;
+    let directory = File::open(path)?;
+    if is_mount_point(path) {
+        return Ok(());
+    }
+    if std::fs::read_dir(path)?.next().is_some() {
+        tracing::warn!(?path, "a mount point has files on the server's own disk, which the mount hides");
+    }
+    if let Err(error) = lock(&directory) {
+        tracing::warn!(?path, %error, "cannot make a mount point immutable; root can write to it while it is unmounted");
+    }
+    Ok(())
+}
+
+fn lock(directory: &File) -> io::Result<()> {
+    if directory.metadata()?.permissions().mode() & 0o777 != 0 {
+        directory.set_permissions(Permissions::from_mode(0o000))?;
+    }
+    Ok(ioctl_setflags(directory, ioctl_getflags(directory)? | IFlags::IMMUTABLE)?)
+}

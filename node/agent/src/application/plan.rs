@@ -1,0 +1,189 @@
+//! What the cluster wants of one profile's application on this server.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::PathBuf;
+
+use serde::{Deserialize, Serialize};
+use twinrail_common::status::reason::problem;
+use twinrail_proto::domain::{Claims, HostAddress, IpRoute, MountOption, Name};
+use twinrail_proto::grpc::convert::read_address_claims;
+use twinrail_proto::grpc::internal::v1 as wire;
+use twinrail_proto::grpc::v1::{Problem, Reason};
+
+use crate::message_error::MessageError;
+use crate::status::Status;
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Plan {
+    /// The revision at which the profile came to this server.
+    pub bound_since: u64,
+    /// Not 0: the profile is about to leave.
+    pub stopping_since: u64,
+    /// The vNICs that have addresses.
+    pub nics: Vec<Nic>,
+    pub mounts: BTreeMap<Name, Disk>,
+    pub service: Option<Name>,
+    /// Another server is the target of a live move.
+    pub prepared_elsewhere: bool,
+    /// The service may run only under a permit.
+    pub needs_permit: bool,
+    /// How often a failed service is restarted. `None`: its failure is only reported.
+    pub restart_limit: Option<u32>,
+    pub maintenance: bool,
+    /// An operator has stopped the service.
+    pub stopped: bool,
+    /// The revision of an operator's last start or restart, and that of the last restart.
+    pub started_at: u64,
+    pub restarted_at: u64,
+}
+
+/// A profile's part of the assignment.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Assigned {
+    pub revision: u64,
+    pub plan: Plan,
+    /// `None`: the cluster does not record claims yet.
+    pub granted: Option<Granted>,
+}
+
+/// The answer to the claims that the agent has reported.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Granted {
+    pub claims: Claims,
+    /// The refused disks, each with a description of its writer.
+    pub writers: BTreeMap<String, String>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Nic {
+    pub adapter: u32,
+    pub device: Name,
+    pub addresses: Vec<HostAddress>,
+    pub routes: Vec<IpRoute>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Disk {
+    pub adapter: u32,
+    pub lun: u32,
+    /// 0: the whole LUN.
+    pub partition: u32,
+    pub read_only: bool,
+    #[serde(default)]
+    pub options: BTreeSet<MountOption>,
+    /// The boot LUN of a diskless server: see [`super::root_disk`].
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_root: bool,
+}
+
+/// The state of the devices that a plan needs.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Devices {
+    /// The cause of an outage: the first device that is not ready, or whose director has no lease for the profile.
+    pub missing: Option<Problem>,
+    /// The block device of each mount's LUN, if it has one.
+    pub nodes: BTreeMap<Name, Node>,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub struct Node {
+    pub path: PathBuf,
+    /// The LUN's designator. Empty if it has none.
+    pub identity: String,
+}
+
+impl Assigned {
+    /// `None`: the profile has no application and no claims, is being released, or is only prepared here.
+    pub fn read(profile: &wire::AssignedProfile) -> Result<Option<Self>, MessageError> {
+        let plan = Plan::read(profile)?;
+        let granted = profile.claims.as_ref().map(Granted::read);
+        let has_application = !(plan.nics.is_empty() && plan.mounts.is_empty() && plan.service.is_none());
+        // Claims end only when a report omits them.
+        let has_claims = granted.as_ref().is_some_and(|granted| !granted.claims.is_empty());
+        let is_needed = has_application || has_claims || plan.stopping_since != 0;
+        let is_here = !profile.releasing && !profile.prepared;
+        Ok((is_here && is_needed).then_some(Self { revision: profile.revision, plan, granted }))
+    }
+}
+
+impl Granted {
+    fn read(wire::AssignedClaims { disks, addresses, writers }: &wire::AssignedClaims) -> Self {
+        let claims = Claims {
+            disks: disks.iter().flat_map(|disks| disks.names.clone()).collect(),
+            addresses: addresses.as_ref().map(read_address_claims).unwrap_or_default(),
+            uid: None,
+        };
+        Self { claims, writers: writers.clone() }
+    }
+}
+
+impl Plan {
+    fn read(profile: &wire::AssignedProfile) -> Result<Self, MessageError> {
+        let nic = |it: &wire::AssignedVnic| -> Result<Nic, MessageError> {
+            let addresses = it.addresses.iter().map(|it| it.parse()).collect::<Result<_, _>>()?;
+            let routes = it.routes.iter().map(|it| it.parse()).collect::<Result<_, _>>()?;
+            Ok(Nic { adapter: it.adapter, device: it.name.parse()?, addresses, routes })
+        };
+        let mount = |&wire::AssignedMount { ref name, adapter, lun, partition, read_only, ref options }| {
+            let options = options.iter().map(|option| option.parse()).collect::<Result<_, _>>()?;
+            Ok::<_, MessageError>((name.parse()?, Disk { adapter, lun, partition, read_only, options, is_root: false }))
+        };
+        Ok(Self {
+            bound_since: profile.bound_since,
+            stopping_since: profile.stopping_since,
+            nics: profile.vnics.iter().filter(|it| !it.addresses.is_empty()).map(nic).collect::<Result<_, _>>()?,
+            mounts: profile.mounts.iter().map(mount).collect::<Result<_, _>>()?,
+            service: (!profile.service.is_empty()).then(|| profile.service.parse()).transpose()?,
+            prepared_elsewhere: profile.prepared_elsewhere,
+            needs_permit: profile.needs_permit,
+            restart_limit: Some(profile.max_restarts).filter(|limit| *limit > 0),
+            maintenance: profile.maintenance,
+            stopped: profile.stopped,
+            started_at: profile.started_at,
+            restarted_at: profile.restarted_at,
+        })
+    }
+
+    /// Makes the boot LUN a mount, so that it is awaited, claimed and observed like any other disk.
+    pub fn add_root(&mut self, adapter: u32, lun: u32) {
+        let root = Disk { adapter, lun, partition: 0, read_only: false, options: BTreeSet::new(), is_root: true };
+        self.mounts.entry(Name::new("root").expect("it is a name")).or_insert(root);
+    }
+
+    /// Whether checks and repairs are suspended. In a live move, the guest leaves this server before its profile does.
+    pub fn is_suspended(&self) -> bool {
+        self.maintenance || self.prepared_elsewhere
+    }
+
+    /// A service may use any adapter of its profile. Without one, only the adapters in the plan matter.
+    pub fn devices(&self, profile: &Name, status: &Status) -> Devices {
+        let is_planned =
+            |id| self.nics.iter().any(|it| it.adapter == id) || self.mounts.values().any(|it| it.adapter == id);
+        let adapters = || status.adapters.iter().filter(|it| it.profile == profile.as_str());
+        let needed = adapters().filter(|it| self.service.is_some() || is_planned(it.id));
+        let mut missing = needed.into_iter().find_map(|it| {
+            let cause = it.problem.as_ref()?;
+            Some(problem(
+                Reason::from_str_name(&cause.reason).unwrap_or(Reason::Unknown),
+                format!("{}: {}", it.name, cause.text),
+            ))
+        });
+        let mut nodes = BTreeMap::new();
+        for (name, disk) in &self.mounts {
+            let mut luns = adapters().filter(|it| it.id == disk.adapter).flat_map(|it| &it.luns);
+            let (reason, cause) = match luns.find(|it| it.lun == disk.lun) {
+                None => (Reason::LunMissing, "the SAN does not present it"),
+                Some(lun) if lun.device.is_empty() => (Reason::DeviceNotReported, "it has no block device yet"),
+                Some(lun) => {
+                    nodes.insert(
+                        name.clone(),
+                        Node { path: PathBuf::from(&lun.device), identity: lun.identity.clone() },
+                    );
+                    continue;
+                }
+            };
+            missing.get_or_insert_with(|| problem(reason, format!("mount {name} needs LUN {}, but {cause}", disk.lun)));
+        }
+        Devices { missing, nodes }
+    }
+}

@@ -1,0 +1,214 @@
+//! Starts, stops and looks at a profile's service: a systemd unit or a script from the server's configuration.
+
+use std::fs::{File, OpenOptions};
+use std::os::unix::fs::OpenOptionsExt;
+use std::path::{Path, PathBuf};
+use std::time::{Duration, SystemTime};
+
+use serde::{Deserialize, Serialize};
+use tokio::process::Command;
+use tokio::time::{sleep, timeout, timeout_at};
+use twinrail_common::clock;
+use twinrail_common::config::ApplicationConfig;
+use twinrail_common::status::reason::problem;
+use twinrail_failover::Moment;
+use twinrail_proto::domain::Name;
+use twinrail_proto::grpc::v1::{Problem, Reason};
+
+use super::cgroup::Cgroup;
+use super::command::{QUERY_TIMEOUT, run, tail};
+use super::systemctl::{Properties, control_unit, journal, kill_unit};
+
+/// Joins the control group, and runs the script. The agent is exempt from the OOM killer, and a service must not
+/// inherit that.
+const WRAPPER: &str = r#"{ echo 0 > /proc/self/oom_score_adj; echo $$ > "$2"; } 2> /dev/null; exec "$0" "$1""#;
+/// The interval at which a stopping service's control group is checked.
+const POLL_EVERY: Duration = Duration::from_millis(20);
+/// The time that a script gets after its processes were killed. It is shorter than the watchdog's margin.
+const CLEANS_UP_WITHIN: Duration = Duration::from_millis(250);
+
+#[derive(Clone, Copy, PartialEq)]
+enum Action {
+    Start,
+    Stop,
+    /// A script gets `stop` with `TWINRAIL_KILL=1`, because older scripts know only two arguments.
+    Kill,
+}
+
+impl Action {
+    fn verb(self) -> &'static str {
+        if self == Self::Start { "start" } else { "stop" }
+    }
+}
+
+/// Everything that is needed to stop the service, even after the configuration or the profile has changed.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Service {
+    pub config: ApplicationConfig,
+    pub profile: Name,
+    pub mount_directory: PathBuf,
+    /// Without prefix lengths, separated by spaces.
+    pub addresses: String,
+}
+
+#[derive(Debug, PartialEq)]
+pub enum Processes {
+    /// `invocation` changes when systemd restarts a unit.
+    Running { invocation: String },
+    /// The unit is active without a process, or the script's control group is empty.
+    None,
+    /// The unit is not active. The text has its state.
+    Ended(String),
+}
+
+impl Service {
+    /// `logs`: the directory for a script's output.
+    pub async fn start(&self, logs: &Path) -> Result<(), Problem> {
+        self.run(Action::Start, logs).await.map_err(|text| problem(Reason::ServiceFailed, text))
+    }
+
+    pub async fn stop(&self, logs: &Path) -> Result<(), Problem> {
+        self.run(Action::Stop, logs).await.map_err(|text| problem(Reason::StopFailed, text))?;
+        self.cgroup(logs).inspect(Cgroup::remove);
+        Ok(())
+    }
+
+    /// Stops the service, and returns whether all its processes have ended by the deadline.
+    pub async fn stop_by(&self, deadline: Moment, logs: &Path) -> bool {
+        let stopped = async {
+            self.stop(logs).await.inspect_err(|problem| tracing::warn!("{}", problem.text)).ok()?;
+            self.exited(logs).await;
+            Some(())
+        };
+        clock::now() < deadline && timeout_at(clock::deadline(deadline), stopped).await == Ok(Some(()))
+    }
+
+    /// Stops a service that has failed, and kills it if the stop fails, outlasts `grace` or leaves processes behind.
+    pub async fn stop_failed(&self, grace: Duration, logs: &Path) -> Result<(), Problem> {
+        let short = Duration::from_secs(self.config.kill_after_s);
+        let has_stopped = !grace.is_zero() && timeout(grace, self.stop(logs)).await == Ok(Ok(()));
+        if has_stopped && timeout(short, self.exited(logs)).await.is_ok() {
+            return Ok(());
+        }
+        tracing::warn!(profile = %self.profile, "killing a failed service that did not stop");
+        self.kill(logs).await?;
+        // The next start needs the ports and locks of the old processes, and the script's cleanup.
+        _ = timeout(short, self.exited(logs)).await;
+        _ = timeout(short, self.stop(logs)).await;
+        Ok(())
+    }
+
+    /// Returns when a script's control group is empty.
+    async fn exited(&self, logs: &Path) {
+        while self.script_has_processes(logs) {
+            sleep(POLL_EVERY).await;
+        }
+        self.cgroup(logs).inspect(Cgroup::remove);
+    }
+
+    /// Whether a script that has just returned left a process behind.
+    pub fn script_left_processes(&self, logs: &Path) -> bool {
+        self.cgroup(logs).is_some_and(|cgroup| cgroup.has_live_process())
+    }
+
+    fn script_has_processes(&self, logs: &Path) -> bool {
+        self.cgroup(logs).is_some_and(|cgroup| cgroup.has_processes())
+    }
+
+    /// Sends SIGKILL to the service's processes. Those that wait for I/O exit later, but run no more code.
+    pub async fn kill(&self, logs: &Path) -> Result<(), Problem> {
+        // A script may manage something outside its control group, such as a virtual machine, so it is always called.
+        let kill = self.run(Action::Kill, logs);
+        if self.cgroup(logs).is_some_and(|cgroup| cgroup.kill()) {
+            _ = timeout(CLEANS_UP_WITHIN, kill).await;
+            return Ok(());
+        }
+        kill.await.map_err(|text| problem(Reason::StopFailed, text))
+    }
+
+    /// `logs` is named after the machine's ID, which keeps the groups of several agents apart.
+    fn cgroup(&self, logs: &Path) -> Option<Cgroup> {
+        self.config.script.as_ref()?;
+        Cgroup::named(&format!("twinrail{}-{}", logs.file_name()?.display(), self.profile))
+    }
+
+    pub async fn processes(&self, logs: &Path) -> Result<Processes, Problem> {
+        let Some(unit) = self.config.unit_for(&self.profile) else {
+            let running = Processes::Running { invocation: String::new() };
+            return Ok(if self.script_has_processes(logs) { running } else { Processes::None });
+        };
+        let properties = Properties::of(&unit, "ActiveState,SubState,Result,InvocationID").await;
+        let properties = properties.map_err(|text| problem(Reason::ServiceUnmonitored, text))?;
+        Ok(match (properties.get("ActiveState"), properties.get("SubState")) {
+            ("active", "running") | ("reloading" | "refreshing", _) => {
+                Processes::Running { invocation: properties.get("InvocationID").to_owned() }
+            }
+            ("active", _) => Processes::None,
+            (state, _) => {
+                Processes::Ended(format!("unit {unit} is not active ({state}, {})", properties.get("Result")))
+            }
+        })
+    }
+
+    /// The warning for a service without processes.
+    pub fn unmonitored(&self) -> Problem {
+        let text = match self.config.unit_for(&self.profile) {
+            Some(unit) => format!(
+                "unit {unit} has no process, so it cannot be monitored or killed; name the unit that has the processes"
+            ),
+            None => {
+                format!("service '{}' has no known process, so only a check can notice its failure", self.config.name)
+            }
+        };
+        problem(Reason::ServiceUnmonitored, text)
+    }
+
+    /// A sentence to append to an error, with the end of what the service has logged since it was started.
+    pub async fn last_output(&self, logs: &Path, start_time: Option<SystemTime>) -> String {
+        let output = match self.config.unit_for(&self.profile).zip(start_time) {
+            Some((unit, since)) => journal(&unit, since).await,
+            None => File::open(self.log(logs, Action::Start)).map(tail).unwrap_or_default(),
+        };
+        if output.is_empty() { output } else { format!(". Its output ends: {output}") }
+    }
+
+    /// The environment of a script or a check.
+    pub fn variables(&self) -> [(&'static str, String); 3] {
+        [
+            ("TWINRAIL_PROFILE", self.profile.to_string()),
+            ("TWINRAIL_ADDRESSES", self.addresses.clone()),
+            ("TWINRAIL_MOUNTS", self.mount_directory.display().to_string()),
+        ]
+    }
+
+    fn log(&self, logs: &Path, action: Action) -> PathBuf {
+        logs.join(format!("{}.{}.log", self.profile, action.verb()))
+    }
+
+    async fn run(&self, action: Action, logs: &Path) -> Result<(), String> {
+        let verb = action.verb();
+        let timeout = if action == Action::Kill { QUERY_TIMEOUT } else { Duration::from_secs(self.config.timeout_s) };
+        let done = match (self.config.unit_for(&self.profile), &self.config.script) {
+            (Some(unit), _) if action == Action::Kill => kill_unit(&unit).await,
+            (Some(unit), _) => control_unit(verb, &unit, timeout).await,
+            (None, Some(script)) => self.run_script(script, action, logs, timeout).await,
+            (None, None) => unreachable!("the configuration was checked"),
+        };
+        done.map_err(|cause| format!("cannot {verb} service '{}': {cause}", self.config.name))
+    }
+
+    async fn run_script(&self, script: &Path, action: Action, logs: &Path, timeout: Duration) -> Result<(), String> {
+        let verb = action.verb();
+        // A new file each time: a running daemon may still write to the previous one.
+        let log = self.log(logs, action);
+        _ = std::fs::remove_file(&log);
+        let output = OpenOptions::new().read(true).append(true).create(true).mode(0o600).open(&log);
+        let output = output.map_err(|error| format!("cannot create {}: {error}", log.display()))?;
+        let mut command = Command::new("/bin/sh");
+        let cgroup = self.cgroup(logs).filter(|_| action == Action::Start).and_then(|cgroup| cgroup.create());
+        command.args(["-c", WRAPPER]).arg(script).arg(verb).arg(cgroup.unwrap_or("/dev/null".into())).current_dir("/");
+        command.envs((action == Action::Kill).then_some(("TWINRAIL_KILL", "1")));
+        command.envs(self.variables());
+        run(&mut command, "", timeout, output).await.map(drop).map_err(|cause| format!("{} {cause}", script.display()))
+    }
+}

@@ -1,0 +1,398 @@
+//! What this server has set up for one profile, and the steps that change it.
+//!
+//! The record is a file in `run_dir`, so it outlives the agent but not a reboot. An entry is written before its action
+//! begins: the next agent, or `server leave`, then knows everything that may have to be undone.
+
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+use std::path::{Path, PathBuf};
+use std::time::{Duration, SystemTime};
+
+use rustix::io::Errno;
+use serde::{Deserialize, Serialize};
+use twinrail_common::config::ApplicationConfig;
+use twinrail_common::status::reason::problem;
+use twinrail_datapath::interface_index;
+use twinrail_failover::Moment;
+use twinrail_proto::domain::Name;
+use twinrail_proto::grpc::v1::{Problem, Reason};
+
+use super::address_keeper::AddressKeeper;
+use super::addresses;
+use super::monitor::Subject;
+use super::mounts::Mounted;
+use super::plan::{Devices, Nic, Plan};
+use super::service::Service;
+use crate::system::System;
+use crate::vhba::users_of;
+
+/// The index recorded for a device that is in a container. No device has it, so the device is configured when it returns.
+const ABSENT: i32 = 0;
+
+#[derive(Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Setup {
+    #[serde(skip)]
+    file: PathBuf,
+    pub bound_since: u64,
+    /// By adapter, each with the index of its device once it is completely configured.
+    nics: BTreeMap<u32, (Nic, Option<i32>)>,
+    /// The [`addresses::LAYOUT`] in which the vNICs were configured.
+    address_layout: u32,
+    mounts: BTreeMap<Name, Mounted>,
+    /// The service that may be running.
+    pub service: Option<Service>,
+    /// Its last start succeeded, and no stop has been tried since.
+    pub started: bool,
+    start_time: Option<SystemTime>,
+    /// Its script has left processes behind.
+    had_processes: bool,
+    history: History,
+    #[serde(skip)]
+    keeper: Option<AddressKeeper>,
+    /// The processes that were using a mount when it was dropped. They cannot be found by its path afterwards.
+    #[serde(skip)]
+    last_users: BTreeMap<Name, Vec<String>>,
+    /// It was killed, so its script may not have cleaned up.
+    #[serde(skip)]
+    was_killed: bool,
+}
+
+/// What has become of the application since it came to this server. A new agent continues from it.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct History {
+    pub has_worked: bool,
+    /// The service has not been seen working since its last start.
+    pub is_starting: bool,
+    /// Set if the service has failed: its next stop ends in a kill if it fails, or takes longer than this.
+    pub kill_after: Option<Duration>,
+    pub restarts: u32,
+    /// The last request of an operator that was carried out: see [`Plan::started_at`].
+    pub started_at: u64,
+}
+
+impl Setup {
+    /// The record in `directory`, or an empty one.
+    pub fn load(directory: &Path, profile: &Name) -> Self {
+        let file = directory.join(format!("{profile}.json"));
+        let read = std::fs::read(&file).ok().and_then(|text| {
+            let damaged = |error: &_| tracing::warn!(?file, %error, "ignoring a damaged record of an application");
+            serde_json::from_slice(&text).inspect_err(damaged).ok()
+        });
+        Self { file, ..read.unwrap_or_default() }
+    }
+
+    /// The profiles that have a record in `directory`.
+    pub fn profiles(directory: &Path) -> Vec<Name> {
+        let files = std::fs::read_dir(directory).into_iter().flatten().flatten();
+        files.filter_map(|it| it.file_name().to_str()?.strip_suffix(".json")?.parse().ok()).collect()
+    }
+
+    pub fn has_addresses(&self, plan: &Plan) -> bool {
+        self.nics.len() == plan.nics.len() && plan.nics.iter().all(|it| self.has_nic(it))
+    }
+
+    /// Whether the address is configured on this server, and not in a container.
+    pub fn uses_address(&self, adapter: u32, ip: IpAddr) -> bool {
+        let configured = self.nics.get(&adapter).filter(|(_, index)| index.is_some_and(|index| index != ABSENT));
+        configured.is_some_and(|(nic, _)| nic.addresses.iter().any(|address| address.ip() == ip))
+    }
+
+    pub fn has_mount(&self, name: &Name) -> bool {
+        self.mounts.contains_key(name)
+    }
+
+    pub fn has_mounts(&self, plan: &Plan) -> bool {
+        self.mounts.keys().eq(plan.mounts.keys())
+    }
+
+    /// Whether the service must stop first: its mounts differ from the plan's, or it is another service.
+    pub fn is_outdated(&self, plan: &Plan, devices: &Devices) -> bool {
+        let other_service = |it: &Service| Some(&it.config.name) != plan.service.as_ref() || !self.has_mounts(plan);
+        self.service.as_ref().is_some_and(other_service) || self.mounts.iter().any(|it| !is_current(it, plan, devices))
+    }
+
+    pub fn history(&self) -> History {
+        self.history
+    }
+
+    pub fn note(&mut self, change: impl FnOnce(&mut History)) {
+        let before = self.history;
+        change(&mut self.history);
+        if before != self.history {
+            self.save_or_warn();
+        }
+    }
+
+    /// Takes the settings for monitoring from the current configuration. The unit or script stays as it was started.
+    pub fn adopt(&mut self, current: &ApplicationConfig) {
+        if let Some(Service { config, .. }) = &mut self.service {
+            *config = ApplicationConfig { unit: config.unit.take(), script: config.script.take(), ..current.clone() };
+        }
+    }
+
+    /// The started service, to be observed. Its check prefers an address that it was started with.
+    pub fn subject(&self, plan: &Plan, system: Option<&System>) -> Option<Subject> {
+        let mut service = self.service.clone().filter(|_| self.started)?;
+        // Only its check shows that an operating system has booted.
+        service.config.check.take_if(|_| plan.is_suspended() && system.is_none());
+        let addresses = self.nics.values().flat_map(|(nic, _)| &nic.addresses).map(|address| address.ip());
+        let addresses: Vec<IpAddr> = addresses.collect();
+        let original = service.addresses.split(' ').flat_map(str::parse).find(|ip| addresses.contains(ip));
+        Some(Subject {
+            address: original.or(addresses.first().copied()),
+            service,
+            logs: self.directory().to_owned(),
+            disks: self.disks(),
+            start_time: self.start_time,
+            is_starting: self.history.is_starting,
+            had_processes: self.had_processes,
+            system: system.cloned(),
+        })
+    }
+
+    /// The block devices of the mounts.
+    pub fn disks(&self) -> Vec<PathBuf> {
+        self.mounts.values().map(|mounted| mounted.node.clone()).collect()
+    }
+
+    /// The first file system that is unmounted, read-only or shut down.
+    pub async fn mount_fault(&self) -> Option<Problem> {
+        for mounted in self.mounts.values() {
+            if let Some(fault) = mounted.fault().await {
+                return Some(fault);
+            }
+        }
+        None
+    }
+
+    /// Keeps the configured addresses in place from now on. Fails while some cannot be restored.
+    pub fn keep_addresses(&mut self) -> Result<(), Problem> {
+        if self.keeper.is_none() && !self.nics.is_empty() {
+            let configured = self.nics.values().filter_map(|(nic, index)| Some((nic.clone(), (*index)?)));
+            self.keeper = Some(AddressKeeper::start(configured.collect()));
+        }
+        self.keeper.as_ref().and_then(AddressKeeper::problem).map_or(Ok(()), Err)
+    }
+
+    async fn stop_keeper(&mut self) {
+        if let Some(keeper) = self.keeper.take() {
+            keeper.stop().await;
+        }
+    }
+
+    pub async fn configure_addresses(&mut self, plan: &Plan, rails: &[IpAddr]) -> Result<(), Problem> {
+        self.stop_keeper().await;
+        let removed: Vec<_> = self.nics.extract_if(.., |id, _| plan.nics.iter().all(|it| it.adapter != *id)).collect();
+        for (_, (nic, _)) in removed {
+            addresses::remove(&nic).await;
+        }
+        for nic in &plan.nics {
+            if self.has_nic(nic) {
+                continue;
+            }
+            let failed = |cause| problem(Reason::AddressFailed, format!("cannot configure {}: {cause}", nic.device));
+            addresses::check(nic, rails).map_err(failed)?;
+            let before = self.nics.insert(nic.adapter, (nic.clone(), None)).map(|it| it.0);
+            self.save()?;
+            let index = configure_nic(before.as_ref(), nic).await.map_err(failed)?;
+            self.nics.insert(nic.adapter, (nic.clone(), Some(index)));
+        }
+        self.address_layout = addresses::LAYOUT;
+        self.save()
+    }
+
+    pub async fn remove_addresses(&mut self) {
+        self.stop_keeper().await;
+        for (nic, _) in self.nics.values() {
+            addresses::remove(nic).await;
+        }
+        self.nics.clear();
+        self.save_or_warn();
+    }
+
+    /// Describes the plan's mounts. It reads the disks that are not mounted yet, or that release 0.3 has mounted. A
+    /// mount is omitted if its disk is unknown and has no device just now.
+    pub async fn examine(
+        &mut self,
+        plan: &Plan,
+        devices: &Devices,
+        directory: &Path,
+    ) -> Result<BTreeMap<Name, Mounted>, Problem> {
+        let mut examined = BTreeMap::new();
+        for (name, disk) in &plan.mounts {
+            let mounted = match (self.mounts.get_mut(name), devices.nodes.get(name)) {
+                (Some(mounted), _) if !mounted.kind.is_empty() => mounted.clone(),
+                (Some(adopted), Some(node)) if devices.missing.is_none() => {
+                    *adopted = Mounted::examine(disk.clone(), node, adopted.path.clone()).await?;
+                    adopted.clone()
+                }
+                (None, Some(node)) => Mounted::examine(disk.clone(), node, directory.join(name.as_str())).await?,
+                _ => continue,
+            };
+            examined.insert(name.clone(), mounted);
+        }
+        Ok(examined)
+    }
+
+    pub async fn mount(&mut self, examined: &BTreeMap<Name, Mounted>) -> Result<(), Problem> {
+        for (name, mounted) in examined {
+            if self.has_mount(name) {
+                continue;
+            }
+            self.mounts.insert(name.clone(), mounted.clone());
+            let done = match self.save() {
+                Ok(()) => mounted.mount().await,
+                failed => failed,
+            };
+            if let Err(mut problem) = done {
+                if let Some(users) = self.last_users.get(name).filter(|users| !users.is_empty()) {
+                    problem.text += &format!("; end the processes that were using it: {}", users.join(", "));
+                }
+                // A mount that timed out may have succeeded after all.
+                mounted.drop_mount().await;
+                self.mounts.remove(name);
+                return self.save().and(Err(problem));
+            }
+        }
+        Ok(())
+    }
+
+    pub async fn start(&mut self, service: Service) -> Result<(), Problem> {
+        if std::mem::take(&mut self.was_killed) {
+            _ = self.stop().await;
+        }
+        self.had_processes &= self.service.is_some();
+        self.start_time = Some(SystemTime::now());
+        self.service = Some(service.clone());
+        self.save()?;
+        let result = service.start(self.directory()).await;
+        self.started = result.is_ok();
+        self.had_processes |= service.script_left_processes(self.directory());
+        self.history.is_starting = true;
+        self.history.kill_after = result.is_err().then_some(Duration::from_secs(service.config.timeout_s));
+        result.and(self.save())
+    }
+
+    /// Only a service that has failed is killed if necessary.
+    pub async fn stop(&mut self) -> Result<(), Problem> {
+        let Some(service) = self.service.clone() else { return Ok(()) };
+        self.started = false;
+        self.save_or_warn();
+        match self.history.kill_after {
+            Some(grace) => service.stop_failed(grace, self.directory()).await?,
+            None => service.stop(self.directory()).await?,
+        }
+        self.history.kill_after = None;
+        self.service = None;
+        self.save_or_warn();
+        Ok(())
+    }
+
+    /// Stops the service, and kills it and removes the addresses if that fails or is not done by the deadline.
+    pub async fn stop_or_kill(&mut self, deadline: Moment) -> Result<(), Problem> {
+        let Some(service) = self.service.clone() else { return Ok(()) };
+        self.started = false;
+        self.save_or_warn();
+        if service.stop_by(deadline, self.directory()).await {
+            self.service = None;
+            self.save_or_warn();
+            return Ok(());
+        }
+        tracing::warn!(profile = %service.profile, "killing a service that did not stop before the end of its permit");
+        self.was_killed = true;
+        // A script may hang here too, which must not keep the addresses in place.
+        let directory = self.directory().to_owned();
+        tokio::join!(service.kill(&directory), self.remove_addresses()).0
+    }
+
+    pub async fn unmount(&mut self) -> Result<(), Problem> {
+        while let Some((_, mounted)) = self.mounts.last_key_value() {
+            mounted.unmount().await?;
+            self.mounts.pop_last();
+            self.save_or_warn();
+        }
+        Ok(())
+    }
+
+    /// Drops the mounts that differ from the plan, or have a fault.
+    pub async fn drop_outdated_mounts(&mut self, plan: &Plan, devices: &Devices) {
+        for (name, mounted) in self.mounts.clone() {
+            if !is_current((&name, &mounted), plan, devices) || mounted.fault().await.is_some() {
+                self.last_users.insert(name.clone(), users_of(&mounted.path));
+                mounted.drop_mount().await;
+                self.mounts.remove(&name);
+            }
+        }
+        self.save_or_warn();
+    }
+
+    /// Undoes everything, whatever fails. Returns the error of the stop.
+    pub async fn remove(&mut self) -> Result<(), Problem> {
+        self.stop_keeper().await;
+        let stopped = self.stop().await;
+        for mounted in self.mounts.values() {
+            mounted.drop_mount().await;
+        }
+        for (nic, _) in self.nics.values() {
+            addresses::remove(nic).await;
+        }
+        *self = Self { file: self.file.clone(), ..Self::default() };
+        for extension in ["json", "start.log", "stop.log"] {
+            _ = std::fs::remove_file(self.file.with_extension(extension));
+        }
+        stopped
+    }
+
+    /// A device that was moved to a container, or renamed, is left alone.
+    fn has_nic(&self, nic: &Nic) -> bool {
+        let is_same_device = |index| interface_index(nic.device.as_str()).map_or(true, |it| it == index);
+        self.address_layout == addresses::LAYOUT
+            && self.nics.get(&nic.adapter).is_some_and(|(it, index)| it == nic && index.is_some_and(is_same_device))
+    }
+
+    fn directory(&self) -> &Path {
+        self.file.parent().expect("the file is in a directory")
+    }
+
+    fn save(&self) -> Result<(), Problem> {
+        let (text, new) =
+            (serde_json::to_vec(self).expect("all keys are names or numbers"), self.file.with_extension("new"));
+        let saved = std::fs::create_dir_all(self.directory()).and_then(|()| std::fs::write(&new, text));
+        let failed =
+            |error| problem(Reason::StateDirUnwritable, format!("cannot write {}: {error}", self.file.display()));
+        saved.and_then(|()| std::fs::rename(&new, &self.file)).map_err(failed)
+    }
+
+    /// A full disk must not prevent a stop.
+    fn save_or_warn(&self) {
+        self.save().unwrap_or_else(|problem| tracing::warn!("{}", problem.text));
+    }
+}
+
+/// Returns the index of the device. A container may take the device at any time, which is not a failure.
+async fn configure_nic(before: Option<&Nic>, nic: &Nic) -> Result<i32, String> {
+    let current_index = || match interface_index(nic.device.as_str()) {
+        Err(error) if Errno::from_io_error(&error) == Some(Errno::NODEV) => Ok(ABSENT),
+        found => found.map_err(|error| error.to_string()),
+    };
+    let index = current_index()?;
+    if index != ABSENT {
+        let configured = addresses::configure(before, nic).await;
+        if current_index()? == index {
+            configured?;
+            addresses::announce(nic.clone());
+            return Ok(index);
+        }
+    }
+    if let Some(before) = before {
+        addresses::remove(before).await;
+    }
+    Ok(ABSENT)
+}
+
+/// A LUN whose device is not reported just now is taken to be the same. Another device means that the mount is dead.
+fn is_current((name, mounted): (&Name, &Mounted), plan: &Plan, devices: &Devices) -> bool {
+    plan.mounts.get(name) == Some(&mounted.disk) && devices.nodes.get(name).is_none_or(|it| it.path == mounted.node)
+}

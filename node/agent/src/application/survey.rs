@@ -1,0 +1,91 @@
+//! Whether the server could start its applications. Planned moves and the coverage by spares both depend on it.
+
+use std::collections::BTreeMap;
+use std::os::unix::fs::PermissionsExt;
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+use twinrail_common::clock;
+use twinrail_common::config::{ApplicationConfig, CheckConfig};
+use twinrail_failover::spares::Defined;
+
+use super::Shared;
+use super::command::query;
+use super::systemctl::Properties;
+
+const SURVEY_EVERY: Duration = Duration::from_secs(5);
+
+pub async fn keep_surveying(shared: Arc<Shared>) {
+    let mut ticks = clock::every(SURVEY_EVERY);
+    loop {
+        ticks.tick().await;
+        let mut found = BTreeMap::new();
+        for application in &shared.defined {
+            found.insert(application.name.clone(), examine(application).await);
+        }
+        if std::mem::replace(&mut *shared.surveyed.lock(), found.clone()) != found {
+            shared.news.notify_one();
+        }
+    }
+}
+
+pub async fn examine(application: &ApplicationConfig) -> Defined {
+    let is_exclusive = application.is_exclusive();
+    match check_parts(application).await {
+        Ok(uid) => Defined { is_exclusive, uid, ..Defined::default() },
+        Err(defect) => Defined { is_exclusive, defect: Some(defect), ..Defined::default() },
+    }
+}
+
+/// Returns the ID of the application's user, if it has one.
+async fn check_parts(application: &ApplicationConfig) -> Result<Option<u32>, String> {
+    let checker = application.check.as_ref().and_then(CheckConfig::program);
+    application.script.as_deref().into_iter().chain(checker).try_for_each(check_program)?;
+    let unit_user = check_unit(application).await?;
+    let Some(user) = application.user.clone().or(unit_user) else { return Ok(None) };
+    if let Ok(uid) = user.parse() {
+        return Ok(Some(uid));
+    }
+    let uid = query("id", &["--user", "--", &user]).await?;
+    uid.trim().parse().map(Some).map_err(|_| format!("its user {user} does not exist"))
+}
+
+fn check_program(path: &Path) -> Result<(), String> {
+    let metadata = path.metadata().map_err(|error| format!("{}: {error}", path.display()))?;
+    let is_executable = metadata.is_file() && metadata.permissions().mode() & 0o111 != 0;
+    if is_executable { Ok(()) } else { Err(format!("{} is not executable", path.display())) }
+}
+
+/// Returns the unit's user, unless that may depend on the instance or is allocated at each start.
+async fn check_unit(application: &ApplicationConfig) -> Result<Option<String>, String> {
+    // systemd shows only instances of a template, and any name will do.
+    let Some(unit) = application.unit_for(&application.name) else { return Ok(None) };
+    let properties = Properties::of(&unit, "LoadState,User,DynamicUser").await?;
+    if properties.get("LoadState") != "loaded" {
+        return Err(format!("systemd cannot load unit {unit} ({})", properties.get("LoadState")));
+    }
+    let user = properties.get("User");
+    let is_fixed = application.is_exclusive() && properties.get("DynamicUser") != "yes";
+    Ok((is_fixed && !user.is_empty()).then(|| user.to_owned()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn missing_parts_and_another_uid_are_obstacles() {
+        for (keys, owner, expected) in [
+            ("script = '/bin/sh'\nuser = 'root'", 0, "none"),
+            ("script = '/bin/sh'\nuser = 'root'", 7, "has uid 0, but the profile's data belongs to uid 7"),
+            ("script = '/bin/sh'\nuser = 'no-such-user'", 0, "does not exist"),
+            ("script = '/etc/passwd'", 0, "not executable"),
+            ("script = '/bin/sh'\ncheck.command = ['/no/check']", 0, "/no/check: No such file"),
+        ] {
+            let application = toml::from_str(&format!("name = 'web'\n{keys}")).unwrap();
+            let obstacle = examine(&application).await.obstacle(Some(owner));
+            assert!(obstacle.as_deref().unwrap_or("none").contains(expected), "{keys}: {obstacle:?}");
+        }
+    }
+}

@@ -1,0 +1,233 @@
+//! The agent's connection to the device daemon: it finds or starts the process, and relays orders and reports.
+
+use std::convert::Infallible;
+use std::io::{self, ErrorKind};
+use std::path::Path;
+use std::process::Stdio;
+use std::time::Duration;
+
+use futures::future::LocalBoxFuture;
+use tokio::io::AsyncWriteExt;
+use tokio::process::{Child, Command};
+use tokio::sync::watch;
+use tokio::time::{sleep, timeout};
+use twinrail_common::config::{ServerConfig, VhbaSettings, parse_server};
+use twinrail_common::process::systemd::lasting_name;
+use twinrail_datapath::edge::tap::OpenTaps;
+use twinrail_proto::domain::Rail;
+use twinrail_proto::grpc::internal::v1::{HolderGreeting, HolderOrder, HolderReport};
+
+use super::channels::Channels;
+use super::flush::flush_disks;
+use super::socket::{ANSWERS_WITHIN, Address, Connection};
+use crate::vhba::{self, Common};
+
+/// While a daemon starts, or has not noticed yet that the former agent is gone.
+const TRY_AGAIN: Duration = Duration::from_millis(10);
+/// After the end of a daemon: one that always fails must not keep the machine busy.
+const START_AGAIN: Duration = Duration::from_millis(500);
+
+/// The interval between liveness checks of the device daemon.
+const ASK_EVERY: Duration = Duration::from_secs(2);
+
+/// What a daemon is started with.
+pub struct Launch {
+    pub config: ServerConfig,
+    /// Of the configuration. The file may have been edited since the agent read it.
+    pub text: String,
+}
+
+/// What daemons had.
+#[derive(Debug, Default)]
+pub struct Held {
+    pub vhbas: u32,
+    pub vnics: u32,
+    /// For each disk that was closed with unwritten data: its device node and the reason.
+    pub unflushed: Vec<String>,
+}
+
+/// Keeps a daemon for as long as there are vHBAs or TAP devices. Returns when none runs, and none is wanted or can be
+/// had.
+pub(super) async fn keep(
+    launch: &Launch,
+    common: &Common,
+    channels: &mut Channels,
+    mut taps: watch::Receiver<OpenTaps>,
+    hangs: impl Fn(bool),
+) -> io::Result<()> {
+    let address = Address::of(&launch.config.state_dir)?;
+    let mut starting: Option<Child> = None;
+    loop {
+        let greeted = greet(&address).await;
+        hangs(greeted.as_ref().is_err_and(|it| it.kind() != ErrorKind::PermissionDenied));
+        let greeted = match greeted {
+            Err(error) if error.kind() != ErrorKind::PermissionDenied => {
+                tracing::warn!(%error, "cannot contact the device daemon");
+                sleep(START_AGAIN).await;
+                continue;
+            }
+            greeted => greeted?,
+        };
+        match greeted {
+            Some((_, HolderGreeting { busy: true, .. })) => sleep(TRY_AGAIN).await,
+            Some((connection, greeting)) if !launch.fits(&greeting, &common.machine_id) => {
+                tracing::warn!(
+                    vhbas = greeting.vhbas,
+                    "the disk settings have changed; closing the disks to apply them"
+                );
+                for problem in stop(connection).await {
+                    tracing::error!(problem, "cannot flush a disk before closing it; unwritten data is lost");
+                }
+            }
+            Some((connection, greeting)) => {
+                tracing::info!(
+                    vhbas = greeting.vhbas,
+                    inherited = starting.take().is_none(),
+                    "connected to the device daemon"
+                );
+                let Err(error) = tokio::select! {
+                    ended = relay(connection, channels) => ended,
+                    never = watch_over(&address, &hangs) => match never {},
+                };
+                tracing::error!(
+                    %error,
+                    "the device daemon exited and applications have lost their disks; restarting it"
+                );
+                channels.report(HolderReport::default());
+                sleep(START_AGAIN).await;
+            }
+            None if !launch.config.vhba.holder => return Ok(()),
+            None => match starting.as_mut().map(Child::try_wait).transpose()? {
+                Some(Some(status)) => {
+                    return Err(io::Error::other(format!("the device daemon did not start ({status})")));
+                }
+                Some(None) => sleep(TRY_AGAIN).await,
+                None => {
+                    if common.memory.read_all().is_empty() {
+                        tokio::select! {
+                            () = wait_for_a_vhba(channels) => {}
+                            true = async { taps.wait_for(|it| !it.is_empty()).await.is_ok() } => {}
+                        }
+                    }
+                    starting = Some(launch.start().await?);
+                }
+            },
+        }
+    }
+}
+
+/// Ends the daemons of this network namespace. Fails while an agent has one.
+pub fn stop_device_daemons() -> LocalBoxFuture<'static, io::Result<Held>> {
+    Box::pin(async {
+        let mut held = Held::default();
+        for address in Address::all()? {
+            let Some((connection, greeting)) = greet(&address).await? else { continue };
+            if greeting.busy {
+                return Err(io::Error::new(
+                    ErrorKind::ResourceBusy,
+                    "an agent is running on this machine; stop it first",
+                ));
+            }
+            held.vhbas += greeting.vhbas;
+            held.vnics += greeting.vnics;
+            held.unflushed.extend(stop(connection).await);
+        }
+        Ok(held)
+    })
+}
+
+/// Removes the SCSI disks of a daemon that was killed. No agent may be running.
+pub async fn remove_abandoned_disks(config: &ServerConfig, machine_id: &str) {
+    if let Ok(address) = Address::of(&config.state_dir)
+        && let Ok(None) = greet(&address).await
+    {
+        vhba::remove_abandoned_disks(machine_id);
+    }
+}
+
+/// Notes whether the daemon answers. One that has its agent says that it is busy.
+async fn watch_over(address: &Address, hangs: impl Fn(bool)) -> Infallible {
+    loop {
+        sleep(ASK_EVERY).await;
+        hangs(greet(address).await.is_err());
+    }
+}
+
+impl Launch {
+    /// The running program, also where its file has been replaced. A process group of its own keeps a Ctrl-C away.
+    async fn start(&self) -> io::Result<Child> {
+        let mut command = Command::new("/proc/self/exe");
+        command.arg0(lasting_name("twinrail")).args(["server", "hold-disks"]).process_group(0);
+        let mut child = command.stdin(Stdio::piped()).stdout(Stdio::null()).spawn()?;
+        child.stdin.take().ok_or(ErrorKind::BrokenPipe)?.write_all(self.text.as_bytes()).await?;
+        Ok(child)
+    }
+
+    /// Every release reads the configuration of the earlier ones.
+    fn fits(&self, daemon: &HolderGreeting, machine_id: &str) -> bool {
+        let disks = |it: &ServerConfig| {
+            // The orders say whether it polls.
+            let vhba = VhbaSettings { poll: false, ..it.vhba.clone() };
+            (it.cluster.clone(), it.name.clone(), it.rail, it.verbs.clone(), vhba)
+        };
+        let theirs = parse_server(Path::new("of the device daemon"), &daemon.configuration);
+        let fits = |it: ServerConfig| disks(&it) == disks(&self.config) && self.has_a_rail(daemon, &it);
+        daemon.machine_id == machine_id && theirs.is_ok_and(fits)
+    }
+
+    /// An older device daemon keeps the addresses that it started with, and one valid address is enough for its disks.
+    fn has_a_rail(&self, daemon: &HolderGreeting, theirs: &ServerConfig) -> bool {
+        let (ours, theirs) = (self.config.rails.addresses(), theirs.rails.addresses());
+        if daemon.follows_rails || ours == theirs {
+            return true;
+        }
+        let Some(rail) = Rail::ALL.into_iter().find(|&it| ours.on(it) == theirs.on(it)) else { return false };
+        tracing::warn!(
+            %rail,
+            "disks use only one rail: the running `twinrail-disks` is too old to change its address. When the disks can \
+             be unmounted, stop the agent, run `twinrail server leave`, and start the agent"
+        );
+        true
+    }
+}
+
+/// None: no daemon runs, or it is just ending.
+async fn greet(address: &Address) -> io::Result<Option<(Connection, HolderGreeting)>> {
+    let Some(mut connection) = address.connect().await?.map(Connection::new) else { return Ok(None) };
+    let silent = |_| {
+        io::Error::new(
+            ErrorKind::TimedOut,
+            "the device daemon `twinrail-disks` does not answer; check whether it is suspended",
+        )
+    };
+    Ok(timeout(ANSWERS_WITHIN, connection.receive()).await.map_err(silent)?.ok().map(|greeting| (connection, greeting)))
+}
+
+/// Flushes and closes the disks. Returns what could not be flushed.
+async fn stop(mut connection: Connection) -> Vec<String> {
+    let unflushed = flush_disks(&mut connection).await;
+    if connection.send(&HolderOrder { stop: true, ..HolderOrder::default() }).await.is_ok() {
+        while connection.receive::<HolderReport>().await.is_ok() {}
+    }
+    unflushed
+}
+
+/// Answers the orders that name no vHBA.
+async fn wait_for_a_vhba(channels: &mut Channels) {
+    let mut order = channels.orders.borrow_and_update().clone();
+    while order.vhbas.is_empty() {
+        channels.report(HolderReport { order: order.number, ..HolderReport::default() });
+        order = channels.next_order().await;
+    }
+}
+
+async fn relay(mut connection: Connection, channels: &mut Channels) -> io::Result<Infallible> {
+    channels.orders.mark_changed();
+    loop {
+        tokio::select! {
+            biased;
+            report = connection.receive() => channels.report(report?),
+            order = channels.next_order() => connection.send(&order).await?,
+        }
+    }
+}

@@ -1,0 +1,107 @@
+//! What the agent reports: to the directors, and to `twinrail server status`.
+
+use std::sync::Arc;
+
+use twinrail_common::config::ServerConfig;
+use twinrail_common::status::qos::{is_fault, write_report};
+use twinrail_common::status::reason::{problem, texts};
+use twinrail_proto::grpc::internal::v1::agent_message::Message;
+use twinrail_proto::grpc::internal::v1::{AgentMessage, DeviceReport, QosReport, Released, device_report};
+use twinrail_proto::grpc::v1::{Problem, Reason};
+
+use super::Runner;
+use crate::status::{Facts, Status};
+
+impl Runner {
+    pub(super) fn report_network(&mut self) {
+        let problems = self.network_problems();
+        self.logged_network.log_network(&problems);
+        self.say();
+    }
+
+    fn qos_report(&self) -> QosReport {
+        let mut report = write_report(&self.datapath.qos_status());
+        report.not_enforced.extend(self.daemon.ignores_qos().map(|it| problem(Reason::QosDeviceDaemonOutdated, it)));
+        report
+    }
+
+    fn network_problems(&self) -> Vec<Problem> {
+        let qos = self.qos_report().not_enforced.into_iter().filter(is_fault);
+        self.rails.iter().chain(&self.low_mtus).cloned().chain(qos).collect()
+    }
+
+    fn machine_problems(&self) -> Vec<Problem> {
+        let others = [
+            (Reason::TimingOverridden, self.timing.overruled()),
+            (Reason::StateDirUnwritable, self.unwritten.clone()),
+            (Reason::DeviceDaemonHung, self.daemon.problem()),
+            (Reason::DeviceDaemonOutdated, self.daemon.too_old()),
+            (Reason::DeviceDaemonOutdated, self.daemon.ignores_vms()),
+            (Reason::DeviceDaemonOutdated, self.daemon.ignores_stand_ins(self.consents.stand_ins().next().is_some())),
+            (Reason::RdmaFailed, self.daemon.rdma_failure()),
+            (Reason::ClockSkew, self.keys.problem()),
+        ];
+        let others = others.into_iter().filter_map(|(reason, text)| Some(problem(reason, text?)));
+        self.network_problems().into_iter().chain(others).chain(self.applications.problems()).collect()
+    }
+
+    fn device_report(&self) -> DeviceReport {
+        let vnics = self.reported.iter().map(|(id, failed)| {
+            let Problem { reason, text } = failed.as_ref().or(self.disabled.get(id)).cloned().unwrap_or_default();
+            let carrier = self.datapaths.of(*id);
+            device_report::Device { adapter: id.0, problem: text, reason, carrier, ..Default::default() }
+        });
+        let mut vhbas = self.daemon.reports();
+        if self.daemon.problem().is_some() {
+            vhbas.iter_mut().for_each(|it| it.set_reason(Reason::DeviceDaemonHung));
+        }
+        let problems = self.machine_problems();
+        let devices: Vec<_> = vnics.chain(vhbas).collect();
+        DeviceReport {
+            prepared: self.arrivals.reports(&devices),
+            devices,
+            qos: Some(self.qos_report()),
+            rails: texts(&problems),
+            problems,
+            applications: self.applications.reports(),
+            defined: self.applications.defined(),
+            own_devices: self.own_devices.clone(),
+            ca_progress: self.keys.ca_progress().filter(|_| self.daemon.has_followed_orders()),
+            rail_mbps: self.rail_speeds.slower(),
+        }
+    }
+
+    pub(super) fn status(&self, config: &ServerConfig) -> Status {
+        self.applications.with_addresses(Status::of(&Facts {
+            config,
+            directors: &self.directors,
+            sessions: &self.attacher.sessions.lock(),
+            up: &self.up,
+            has: &self.learnt.has,
+            vhbas: self.assigned_vhbas.as_ref(),
+            homes: self.agent.routes().filter_map(|(id, route)| Some((id, route.home.clone()?))).collect(),
+            lacks_lease: &|director, profile| {
+                profile
+                    .parse()
+                    .is_ok_and(|profile| self.consents.lacks_lease(director, &profile, twinrail_common::clock::now()))
+            },
+            report: self.device_report(),
+        }))
+    }
+
+    pub(super) fn say(&self) {
+        let released = self.released.iter().map(|(profile, revision)| {
+            Message::Released(Released { profile: profile.to_string(), revision: revision.0 })
+        });
+        let devices = Message::Devices(self.device_report());
+        let messages = released.chain([devices]).map(|message| AgentMessage { message: Some(message) });
+        let messages: Vec<AgentMessage> = messages.collect();
+        self.said.send_if_modified(|said| {
+            let new = **said != messages;
+            if new {
+                *said = Arc::new(messages);
+            }
+            new
+        });
+    }
+}

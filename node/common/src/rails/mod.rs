@@ -1,0 +1,4 @@
+//! Observations of this machine's rail devices.
+
+pub mod route_check;
+pub mod speed;

@@ -1,0 +1,271 @@
+//! The data common to all calls: caller and deadline, and for changes the request id and the preview flag.
+
+use std::sync::atomic::Ordering::Relaxed;
+use std::time::Duration;
+
+use tokio::time::Instant;
+use tonic::metadata::MetadataMap;
+use tonic::{Request, Response, Status};
+use twinrail_proto::domain::{Name, Role};
+use twinrail_proto::grpc::convert::clip;
+use twinrail_proto::grpc::v1;
+use twinrail_raft_store::state::{Applied, Change, Effect, RequestId, State};
+
+use super::gate::Admitted;
+use super::{Api, status};
+use crate::problems::tasks::{task_at, task_name};
+use crate::{Caller, Checked, GuardError, Intent, LeaderRequest, Permit, StateRef, digest, new_request_id};
+
+/// The default deadline of a call, which is longer than an election.
+const DEFAULT_TIMEOUT: Duration = Duration::from_secs(10);
+/// How much earlier than the caller's deadline we answer: a tenth of the time, at most this. The caller's clock started
+/// when it sent the call, ours when we read it; on a busy machine there are 100 ms between them, and a late response is
+/// useless.
+const MAX_MARGIN: Duration = Duration::from_millis(200);
+/// The longest timeout we wait for; a longer one counts as this. It keeps the sum of clock and timeout in range.
+const MAX_TIMEOUT: Duration = Duration::from_secs(24 * 3600);
+/// The maximum length of an actor in the audit trail, in bytes. Longer values are truncated.
+const MAX_ACTOR: usize = 128;
+/// How long a response waits for this director to apply the change, which it must do to name the task.
+const TASK_LOOKUP: Duration = Duration::from_secs(2);
+
+/// What a method of a service returns.
+pub type Reply<M> = Result<Response<M>, Status>;
+
+/// Who calls, and until when.
+#[derive(Clone, Debug)]
+pub struct Head {
+    actor: String,
+    permit: Option<Permit>,
+    deadline: Instant,
+}
+
+/// The head of a changing call.
+#[derive(Clone, Debug)]
+pub struct ChangeHead {
+    head: Head,
+    request_id: String,
+    validate_only: bool,
+    force: bool,
+    asked: Option<u64>,
+}
+
+impl Head {
+    /// The head and the message of a request.
+    pub fn split<T>(request: Request<T>) -> (Self, T) {
+        (Self::of(&request), request.into_inner())
+    }
+
+    fn of<T>(request: &Request<T>) -> Self {
+        let timeout = grpc_timeout(request.metadata()).unwrap_or(DEFAULT_TIMEOUT).min(MAX_TIMEOUT);
+        let margin = (timeout / 10).min(MAX_MARGIN);
+        let Admitted { name, permit, .. } = request.extensions().get().cloned().unwrap_or_default();
+        Self { actor: actor(request, name), permit, deadline: Instant::now() + (timeout - margin) }
+    }
+
+    pub fn actor(&self) -> &str {
+        &self.actor
+    }
+
+    pub fn deadline(&self) -> Instant {
+        self.deadline
+    }
+
+    /// None: the caller needs no role.
+    pub fn permit(&self) -> Option<&Permit> {
+        self.permit.as_ref()
+    }
+
+    /// Narrows the roles that the call accepts.
+    pub fn requiring(self, roles: &[Role]) -> Self {
+        Self { permit: self.permit.map(|it| Permit { roles: roles.to_vec(), ..it }), ..self }
+    }
+
+    pub fn change(self, request_id: String, validate_only: bool) -> ChangeHead {
+        ChangeHead { head: self, request_id, validate_only, force: false, asked: None }
+    }
+}
+
+impl Api {
+    /// The state, as new as the caller wants it. To be used before the next await.
+    pub(crate) async fn read(&self, head: &Head, stale_ok: bool) -> Result<StateRef<'_>, Status> {
+        let state = self.cluster.read(stale_ok, head.deadline).await.map_err(status::of_call)?;
+        let denial = head.permit.as_ref().and_then(|it| it.check(&state).err());
+        denial.map_or(Ok(state), |it| Err(status::denied(it.to_string())))
+    }
+
+    pub(crate) async fn change(&self, head: &ChangeHead, intent: Intent) -> Result<Checked, Status> {
+        let ChangeHead { head: Head { actor, permit, deadline }, request_id, validate_only, force, asked } =
+            head.clone();
+        let request_id = if request_id.is_empty() { new_request_id() } else { RequestId(request_id) };
+        let goal = match &intent {
+            Intent::Apply(operation) if !validate_only => operation.goal(),
+            _ => None,
+        };
+        let request = LeaderRequest { intent, request_id, actor, validate_only, asked, permit };
+        let mut checked = self.cluster.call_checked(request, force, deadline).await.map_err(|error| match error {
+            GuardError::Call(error) => status::of_call(error),
+            GuardError::Blocked(blockers) => status::blocked(&blockers),
+        })?;
+        self.last_change.fetch_max(checked.applied.revision.0, Relaxed);
+        if let Some(goal) = goal {
+            let revision = checked.applied.revision;
+            let within = deadline.saturating_duration_since(Instant::now()).min(TASK_LOOKUP);
+            if tokio::time::timeout(within, self.cluster.applied(revision)).await.is_ok() {
+                checked.task = task_at(&self.cluster.local_state(), revision, goal.subject());
+            }
+        }
+        Ok(checked)
+    }
+}
+
+impl ChangeHead {
+    pub fn head(&self) -> &Head {
+        &self.head
+    }
+
+    /// See [`Head::requiring`].
+    pub fn requiring(self, roles: &[Role]) -> Self {
+        Self { head: self.head.requiring(roles), ..self }
+    }
+
+    pub fn forced(self, force: bool) -> Self {
+        Self { force, ..self }
+    }
+
+    /// With a digest of what the client sent, where the intent is made from more than that.
+    pub fn asking(self, digest: u64) -> Self {
+        Self { asked: Some(digest), ..self }
+    }
+
+    /// The digest under which the change was made already, if its answer is remembered.
+    pub fn answered(&self, state: &State) -> Option<u64> {
+        state.answered_intent(&RequestId(self.request_id.clone())).filter(|_| !self.validate_only)
+    }
+
+    /// The head for one of several changes that a call makes. Its request ID is derived from the call's.
+    pub fn part(&self, server: &Name, profile: &impl std::fmt::Display) -> Self {
+        let derive = |id: &str| format!("{:016x}/{profile}", digest(format!("{server}/{id}").as_bytes()));
+        let request_id = if self.request_id.is_empty() { String::new() } else { derive(&self.request_id) };
+        Self { request_id, ..self.clone() }
+    }
+
+    /// The stored response, if the change was made already.
+    pub fn replay(&self, state: &State) -> Option<Applied> {
+        state.answered(&RequestId(self.request_id.clone())).filter(|_| !self.validate_only)
+    }
+
+    pub fn in_time(&self) -> bool {
+        Instant::now() < self.head.deadline
+    }
+
+    /// What the change did, for the answer.
+    pub fn outcome(&self, Checked { applied, disruptions, pending, warnings, task }: Checked) -> v1::Outcome {
+        let Applied { revision, replayed, events: _, effects } = applied;
+        v1::Outcome {
+            revision: revision.0,
+            validate_only: self.validate_only,
+            replayed,
+            effects: effects.into_iter().map(effect).collect(),
+            disruptions,
+            pending,
+            warnings,
+            task: task.map(task_name).unwrap_or_default(),
+        }
+    }
+}
+
+fn effect(effect: Effect) -> v1::Effect {
+    let Effect { resource, change, field, before, after } = effect;
+    let change = change_type(change).into();
+    v1::Effect { resource, change, field: field.unwrap_or_default(), before, after }
+}
+
+pub fn change_type(change: Change) -> v1::ChangeType {
+    match change {
+        Change::Created => v1::ChangeType::Created,
+        Change::Updated => v1::ChangeType::Updated,
+        Change::Deleted => v1::ChangeType::Deleted,
+    }
+}
+
+/// What is proved comes first, then what the caller says of itself.
+fn actor<T>(request: &Request<T>, proved: Option<String>) -> String {
+    let given = request.metadata().get("x-twinrail-actor").map(|it| String::from_utf8_lossy(it.as_encoded_bytes()));
+    let address =
+        || Caller::of(request.extensions()).from.map_or_else(|| "unknown".to_owned(), |it| it.ip().to_string());
+    let actor = match (proved, given.filter(|it| !it.is_empty())) {
+        (Some(proved), Some(given)) => format!("{proved} ({given})"),
+        (proved, given) => proved.or(given.map(String::from)).unwrap_or_else(address),
+    };
+    clip(actor, MAX_ACTOR)
+}
+
+/// The `grpc-timeout` header: one to eight digits and a unit (gRPC over HTTP/2, "Requests"). None: missing or
+/// malformed.
+fn grpc_timeout(metadata: &MetadataMap) -> Option<Duration> {
+    let text = metadata.get("grpc-timeout")?.to_str().ok()?;
+    let (digits, unit) = text.split_at_checked(text.len().checked_sub(1)?)?;
+    if digits.is_empty() || digits.len() > 8 || !digits.bytes().all(|digit| digit.is_ascii_digit()) {
+        return None;
+    }
+    let number = digits.parse().ok()?;
+    match unit {
+        "H" => Some(Duration::from_secs(number * 3600)),
+        "M" => Some(Duration::from_secs(number * 60)),
+        "S" => Some(Duration::from_secs(number)),
+        "m" => Some(Duration::from_millis(number)),
+        "u" => Some(Duration::from_micros(number)),
+        "n" => Some(Duration::from_nanos(number)),
+        _ => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn timeout(text: &str) -> Option<Duration> {
+        let mut metadata = MetadataMap::new();
+        metadata.insert("grpc-timeout", text.parse().unwrap());
+        grpc_timeout(&metadata)
+    }
+
+    #[test]
+    fn timeouts_are_read_as_grpc_writes_them() {
+        assert_eq!(timeout("2S"), Some(Duration::from_secs(2)));
+        assert_eq!(timeout("1500m"), Some(Duration::from_millis(1500)));
+        assert_eq!(timeout("99999999H"), Some(Duration::from_secs(99_999_999 * 3600)));
+        for bad in ["", "S", "2", "-1S", "+1S", "123456789S", "1x", "1.5S"] {
+            assert_eq!(timeout(bad), None, "{bad}");
+        }
+        assert_eq!(grpc_timeout(&MetadataMap::new()), None);
+    }
+
+    #[test]
+    fn the_answer_comes_before_the_caller_gives_up() {
+        for (given, least, most) in [("100m", 80, 90), ("10S", 9_700, 9_800), ("0S", 0, 0)] {
+            let mut request = Request::new(());
+            request.metadata_mut().insert("grpc-timeout", given.parse().unwrap());
+            let before = Instant::now();
+            let left = Head::of(&request).deadline.duration_since(before).as_millis();
+            let late = before.elapsed().as_millis();
+            assert!((least..=most + 10 + late).contains(&left), "{given}: {left}");
+        }
+        let mut request = Request::new(());
+        request.metadata_mut().insert("grpc-timeout", "99999999H".parse().unwrap());
+        assert!(Head::of(&request).deadline <= Instant::now() + MAX_TIMEOUT);
+    }
+
+    #[test]
+    fn an_actor_is_who_says_so_and_bounded() {
+        let mut request = Request::new(());
+        assert_eq!(Head::of(&request).actor, "unknown");
+        request.metadata_mut().insert("x-twinrail-actor", "x".repeat(1000).parse().unwrap());
+        assert_eq!(Head::of(&request).actor.len(), MAX_ACTOR);
+        request.metadata_mut().insert("x-twinrail-actor", "cli:anna".parse().unwrap());
+        assert_eq!(Head::of(&request).actor, "cli:anna");
+        request.metadata_mut().insert("x-twinrail-actor", "Änne".as_bytes().try_into().unwrap());
+        assert_eq!(Head::of(&request).actor, "Änne");
+    }
+}

@@ -1,0 +1,120 @@
+//! The public API: gRPC services of package `twinrail.v1`, reflection, and `grpc.health.v1`.
+//!
+//! ```text
+//!   request ──▶ gate           who may call, by the table in `permissions`
+//!                  │
+//!                  ▼
+//!               service/*      one file a service: names the fields of its messages, nothing more
+//!                  │
+//!                  ▼
+//!               resource       list, get, create, update, delete, once for all kinds
+//!               call           who calls, until when, with which request id ──▶ director::Cluster
+//!               page           page tokens
+//!               adapter        the same for vNICs and vHBAs, which live below a profile
+//!               device         how adapters' devices are on their servers, as the agents say
+//!               machine        servers' states and paths, and the problems of machines
+//!               spares         the coverage by spare servers, and evacuation
+//!               update         updates of a part of what is there
+//!               targets        what the portals of arrays show
+//!               input          adapters and profiles as clients give them ──▶ specs
+//!               overview       the cluster as a whole
+//!               event          changes for watchers
+//!                  │
+//!                  ▼
+//!               status         the only place where an error becomes a tonic::Status
+//! ```
+//!
+//! * A handler parses, calls one function, and maps the error; it decides nothing.
+//! * Any director serves any call; [`Cluster`] finds the leader and waits for elections.
+//! * A call ends with our response shortly before the caller's deadline, not with a bare timeout.
+
+mod adapter;
+mod approval;
+mod audit_text;
+mod bandwidth;
+mod ca_rotation;
+mod call;
+mod device;
+mod event;
+mod gate;
+mod grace;
+mod host_names;
+mod input;
+mod machine;
+mod overview;
+mod page;
+mod permissions;
+mod resource;
+mod service;
+mod spares;
+mod status;
+mod targets;
+mod update;
+
+use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
+
+use tonic::service::Routes;
+use tonic_health::server::{HealthReporter, health_reporter};
+use twinrail_proto::grpc::{FILE_DESCRIPTOR_SET, v1};
+
+use crate::Cluster;
+
+/// The name under which `grpc.health.v1` says whether this director may carry adapters (its lease lives). The empty name
+/// says whether the API answers.
+pub const HEALTH_CARRYING: &str = "twinrail.carrying";
+
+/// The public services on one handle of the cluster.
+#[derive(Clone)]
+struct Api {
+    cluster: Cluster,
+    /// The revision of the newest change that was made through this director.
+    last_change: Arc<AtomicU64>,
+}
+
+/// Everything that the public port serves, and the handle by which the director tells its health.
+pub fn router(cluster: Cluster) -> (Routes, HealthReporter) {
+    let (api, gate) = (
+        Api { cluster: cluster.clone(), last_change: Arc::default() },
+        axum::middleware::from_fn_with_state(cluster, gate::gate),
+    );
+    let (reporter, health) = health_reporter();
+    let mut routes = Routes::builder();
+    routes
+        .add_service(v1::cluster_service_server::ClusterServiceServer::new(api.clone()))
+        .add_service(v1::director_service_server::DirectorServiceServer::new(api.clone()))
+        .add_service(v1::server_service_server::ServerServiceServer::new(api.clone()))
+        .add_service(v1::lan_service_server::LanServiceServer::new(api.clone()))
+        .add_service(v1::san_service_server::SanServiceServer::new(api.clone()))
+        .add_service(v1::pool_service_server::PoolServiceServer::new(api.clone()))
+        .add_service(v1::access_list_service_server::AccessListServiceServer::new(api.clone()))
+        .add_service(v1::qos_policy_service_server::QosPolicyServiceServer::new(api.clone()))
+        .add_service(v1::template_service_server::TemplateServiceServer::new(api.clone()))
+        .add_service(v1::profile_service_server::ProfileServiceServer::new(api.clone()))
+        .add_service(v1::vnic_service_server::VnicServiceServer::new(api.clone()))
+        .add_service(v1::vhba_service_server::VhbaServiceServer::new(api.clone()))
+        .add_service(v1::failover_service_server::FailoverServiceServer::new(api.clone()))
+        .add_service(v1::traffic_service_server::TrafficServiceServer::new(api.clone()))
+        .add_service(v1::problem_service_server::ProblemServiceServer::new(api.clone()))
+        .add_service(v1::task_service_server::TaskServiceServer::new(api.clone()))
+        .add_service(v1::user_service_server::UserServiceServer::new(api.clone()))
+        .add_service(v1::token_service_server::TokenServiceServer::new(api.clone()))
+        .add_service(v1::event_service_server::EventServiceServer::new(api))
+        .add_service(health);
+    add_reflection(&mut routes);
+    (routes.routes().into_axum_router().layer(gate).into(), reporter)
+}
+
+/// Both versions of the protocol: grpcurl asks for v1 first, older tools know only v1alpha.
+fn add_reflection(routes: &mut tonic::service::RoutesBuilder) {
+    let descriptors = || {
+        tonic_reflection::server::Builder::configure()
+            .register_encoded_file_descriptor_set(FILE_DESCRIPTOR_SET)
+            .register_encoded_file_descriptor_set(tonic_health::pb::FILE_DESCRIPTOR_SET)
+            // google.rpc: without it clients show the details of our errors as bytes.
+            .register_encoded_file_descriptor_set(tonic_types::pb::FILE_DESCRIPTOR_SET)
+    };
+    let ours = "the descriptors were made by our own build";
+    routes.add_service(descriptors().build_v1().expect(ours));
+    routes.add_service(descriptors().build_v1alpha().expect(ours));
+}

@@ -1,0 +1,231 @@
+//! Profiles: created, listed and deleted as other resources; bound to servers by their own methods.
+
+use tonic::{Request, Response, Status};
+use twinrail_proto::domain::{Name, Profile, ResourceKind, Revision};
+use twinrail_proto::grpc::convert::{
+    Path, parse_etag, parse_name, parse_optional_reference, parse_reference, read_map,
+};
+use twinrail_proto::grpc::v1;
+use twinrail_raft_store::state::{MoveStep, Operation, ProfileSpec, ServiceAction, Versioned};
+
+use crate::api::call::{ChangeHead, Head, Reply};
+use crate::api::input::read_profile;
+use crate::api::page::{Page, Pager};
+use crate::api::resource::{Changed, ReadableResource, addressed, checked, stamp};
+use crate::api::{Api, status};
+use crate::{Checked, Intent};
+
+#[tonic::async_trait]
+impl v1::profile_service_server::ProfileService for Api {
+    async fn list_profiles(&self, request: Request<v1::ListProfilesRequest>) -> Reply<v1::ListProfilesResponse> {
+        let (head, v1::ListProfilesRequest { page_size, page_token, stale_ok, server }) = Head::split(request);
+        let (pager, server) = checked(|problems| {
+            let pager = Pager::<Name>::read("profiles", page_size, &page_token, problems);
+            let server = parse_optional_reference(ResourceKind::Server, &server, &Path::Root("server"), problems);
+            Some((pager?, server?))
+        })?;
+        let state = self.read(&head, stale_ok).await?;
+        let wanted = |profile: &Profile| match &server {
+            None => true,
+            Some(server) => profile.binding.as_ref().is_some_and(|binding| binding.server == *server),
+        };
+        let profiles = state.profiles().iter().filter(|(_, found)| wanted(&found.value));
+        let write = |(_, found): (&Name, &Versioned<Profile>)| {
+            let mut profile = found.value.write(stamp(found));
+            self.add_devices(&state, &mut profile);
+            profile
+        };
+        let Page { items, next_page_token, total_size } = pager.cut(profiles, |(name, _)| (*name).clone(), write);
+        let revision = state.revision().0;
+        Ok(Response::new(v1::ListProfilesResponse { profiles: items, next_page_token, total_size, revision }))
+    }
+
+    async fn get_profile(&self, request: Request<v1::GetProfileRequest>) -> Reply<v1::Profile> {
+        let (head, v1::GetProfileRequest { name, stale_ok }) = Head::split(request);
+        let mut profile = self.get::<Profile>(&head, &name, stale_ok).await?;
+        self.add_devices(&self.cluster.local_state(), &mut profile);
+        self.explain(&mut profile).await;
+        self.add_blockers(&head, &mut profile).await;
+        Ok(Response::new(profile))
+    }
+
+    async fn create_profile(&self, request: Request<v1::CreateProfileRequest>) -> Reply<v1::CreateProfileResponse> {
+        let (head, request) = Head::split(request);
+        let v1::CreateProfileRequest {
+            profile_id,
+            profile,
+            listed_only,
+            template_macs,
+            template_wwns,
+            server,
+            request_id,
+            validate_only,
+        } = request;
+        let head = head.change(request_id, validate_only);
+        let (name, server, spec) = checked(|problems| {
+            let server = parse_optional_reference(ResourceKind::Server, &server, &Path::Root("server"), problems);
+            let name = parse_name(&profile_id, &Path::Root("profile_id"), problems);
+            let spec = read_profile(profile.unwrap_or_default(), &Path::Root("profile"), problems);
+            let (macs, wwns) = (Path::Root("template_macs"), Path::Root("template_wwns"));
+            let template_macs = read_map(template_macs, &macs, problems, |mac, at, it| it.check(at, mac.parse()));
+            let template_wwns = read_map(template_wwns, &wwns, problems, |wwns, at, problems| {
+                let wwpn = problems.check(&at.field("wwpn"), wwns.wwpn.parse());
+                wwpn.zip(problems.check(&at.field("wwnn"), wwns.wwnn.parse()))
+            });
+            let (template_macs, template_wwns) = (template_macs?, template_wwns?);
+            Some((name?, server?, ProfileSpec { listed_only, template_macs, template_wwns, ..spec? }))
+        })?;
+        let operation = Operation::CreateProfile { name: name.clone(), spec };
+        let (profile, outcome) = match server {
+            Some(server) => self.create_deployed(&head, name, operation, server).await?,
+            None => self.change_profile(&head, name, operation).await?,
+        };
+        Ok(Response::new(v1::CreateProfileResponse { profile, outcome: Some(outcome) }))
+    }
+
+    async fn update_profile(&self, request: Request<v1::UpdateProfileRequest>) -> Reply<v1::UpdateProfileResponse> {
+        let (head, v1::UpdateProfileRequest { profile, update_mask, request_id, validate_only, force }) =
+            Head::split(request);
+        let head = head.change(request_id, validate_only).forced(force);
+        let (mut profile, outcome) = self.update::<Profile>(&head, profile, update_mask.as_ref()).await?;
+        profile.iter_mut().for_each(|profile| self.add_devices(&self.cluster.local_state(), profile));
+        Ok(Response::new(v1::UpdateProfileResponse { profile, outcome: Some(outcome) }))
+    }
+
+    async fn delete_profile(&self, request: Request<v1::DeleteProfileRequest>) -> Reply<v1::DeleteProfileResponse> {
+        let (head, v1::DeleteProfileRequest { name, etag, request_id, validate_only }) = Head::split(request);
+        let head = head.change(request_id, validate_only);
+        let outcome = self.delete::<Profile>(&head, &name, &etag).await?;
+        Ok(Response::new(v1::DeleteProfileResponse { outcome: Some(outcome) }))
+    }
+
+    async fn rename_profile(&self, request: Request<v1::RenameProfileRequest>) -> Reply<v1::RenameProfileResponse> {
+        let (head, v1::RenameProfileRequest { name, new_id, etag, request_id, validate_only }) = Head::split(request);
+        let head = head.change(request_id, validate_only);
+        let (mut profile, outcome) = self.rename::<Profile>(&head, (&name, &new_id, &etag)).await?;
+        profile.iter_mut().for_each(|profile| self.add_devices(&self.cluster.local_state(), profile));
+        Ok(Response::new(v1::RenameProfileResponse { profile, outcome: Some(outcome) }))
+    }
+
+    async fn deploy_profile(&self, request: Request<v1::DeployProfileRequest>) -> Reply<v1::DeployProfileResponse> {
+        let (head, v1::DeployProfileRequest { name, server, etag, request_id, validate_only }) = Head::split(request);
+        let head = head.change(request_id, validate_only);
+        let (profile, server, if_match) = read_target(&name, &server, &etag)?;
+        // No homes: the leader plans them when it gets the call.
+        let operation = Operation::BindProfile { profile: profile.clone(), server, homes: Vec::new(), if_match };
+        let (profile, outcome) = self.change_profile(&head, profile, operation).await?;
+        Ok(Response::new(v1::DeployProfileResponse { profile, outcome: Some(outcome) }))
+    }
+
+    async fn undeploy_profile(
+        &self,
+        request: Request<v1::UndeployProfileRequest>,
+    ) -> Reply<v1::UndeployProfileResponse> {
+        let (head, v1::UndeployProfileRequest { name, etag, request_id, validate_only, force }) = Head::split(request);
+        let head = head.change(request_id, validate_only).forced(force);
+        let (profile, if_match) = addressed(ResourceKind::Profile, &name, &etag)?;
+        let operation = Operation::ReleaseProfile { profile: profile.clone(), to: None, if_match };
+        let (profile, outcome) = self.change_profile(&head, profile, operation).await?;
+        Ok(Response::new(v1::UndeployProfileResponse { profile, outcome: Some(outcome) }))
+    }
+
+    async fn move_profile(&self, request: Request<v1::MoveProfileRequest>) -> Reply<v1::MoveProfileResponse> {
+        let (head, v1::MoveProfileRequest { name, server, live, etag, request_id, validate_only, force }) =
+            Head::split(request);
+        let head = head.change(request_id, validate_only).forced(force);
+        let (profile, server, if_match) = read_target(&name, &server, &etag)?;
+        let operation = match live {
+            true => {
+                Operation::AdvanceMove { profile: profile.clone(), step: MoveStep::Prepare { to: server }, if_match }
+            }
+            false => Operation::ReleaseProfile { profile: profile.clone(), to: Some(server), if_match },
+        };
+        let (profile, outcome) = self.change_profile(&head, profile, operation).await?;
+        Ok(Response::new(v1::MoveProfileResponse { profile, outcome: Some(outcome) }))
+    }
+
+    async fn stop_profile(&self, request: Request<v1::StopProfileRequest>) -> Reply<v1::StopProfileResponse> {
+        let (head, v1::StopProfileRequest { name, etag, request_id, validate_only }) = Head::split(request);
+        let head = head.change(request_id, validate_only);
+        let (profile, outcome) = self.control_service(&head, &name, &etag, ServiceAction::Stop).await?;
+        Ok(Response::new(v1::StopProfileResponse { profile, outcome: Some(outcome) }))
+    }
+
+    async fn start_profile(&self, request: Request<v1::StartProfileRequest>) -> Reply<v1::StartProfileResponse> {
+        let (head, v1::StartProfileRequest { name, etag, request_id, validate_only }) = Head::split(request);
+        let head = head.change(request_id, validate_only);
+        let (profile, outcome) = self.control_service(&head, &name, &etag, ServiceAction::Start).await?;
+        Ok(Response::new(v1::StartProfileResponse { profile, outcome: Some(outcome) }))
+    }
+
+    async fn restart_profile(&self, request: Request<v1::RestartProfileRequest>) -> Reply<v1::RestartProfileResponse> {
+        let (head, v1::RestartProfileRequest { name, etag, request_id, validate_only }) = Head::split(request);
+        let head = head.change(request_id, validate_only);
+        let (profile, outcome) = self.control_service(&head, &name, &etag, ServiceAction::Restart).await?;
+        Ok(Response::new(v1::RestartProfileResponse { profile, outcome: Some(outcome) }))
+    }
+
+    async fn cancel_release(&self, request: Request<v1::CancelReleaseRequest>) -> Reply<v1::CancelReleaseResponse> {
+        let (head, v1::CancelReleaseRequest { name, etag, request_id, validate_only, force }) = Head::split(request);
+        let head = head.change(request_id, validate_only).forced(force);
+        let (profile, if_match) = addressed(ResourceKind::Profile, &name, &etag)?;
+        let operation = Operation::CancelRelease { profile: profile.clone(), if_match };
+        let (profile, outcome) = self.change_profile(&head, profile, operation).await?;
+        Ok(Response::new(v1::CancelReleaseResponse { profile, outcome: Some(outcome) }))
+    }
+}
+
+fn read_target(name: &str, server: &str, etag: &str) -> Result<(Name, Name, Option<Revision>), Status> {
+    checked(|problems| {
+        let profile = parse_reference(ResourceKind::Profile, name, &Path::Root("name"), problems);
+        let server = parse_reference(ResourceKind::Server, server, &Path::Root("server"), problems);
+        let if_match = parse_etag(etag, &Path::Root("etag"), problems);
+        Some((profile?, server?, if_match?))
+    })
+}
+
+impl Api {
+    async fn create_deployed(
+        &self,
+        head: &ChangeHead,
+        name: Name,
+        create: Operation,
+        server: Name,
+    ) -> Result<Changed<v1::Profile>, Status> {
+        let is_retry = head.answered(&*self.read(head.head(), false).await?).is_some();
+        let preview = (!is_retry).then(|| self.cluster.preview_deployment(&create, &name, &server));
+        let preview = preview.transpose().map_err(status::of_call)?.unwrap_or_default();
+        let (profile, created) = self.change_profile(head, name.clone(), create).await?;
+        let (profile, deployed) = if created.validate_only {
+            (profile, head.outcome(Checked { applied: preview, ..Checked::default() }))
+        } else {
+            let head = head.part(&server, &name);
+            let deploy = Operation::BindProfile { profile: name.clone(), server, homes: Vec::new(), if_match: None };
+            self.change_profile(&head, name, deploy).await?
+        };
+        let warnings = [created.warnings, deployed.warnings].concat();
+        Ok((profile, v1::Outcome { warnings, effects: [created.effects, deployed.effects].concat(), ..deployed }))
+    }
+
+    async fn control_service(
+        &self,
+        head: &ChangeHead,
+        name: &str,
+        etag: &str,
+        action: ServiceAction,
+    ) -> Result<Changed<v1::Profile>, Status> {
+        let (profile, if_match) = addressed(ResourceKind::Profile, name, etag)?;
+        self.change_profile(head, profile.clone(), Operation::ControlService { profile, action, if_match }).await
+    }
+
+    async fn change_profile(
+        &self,
+        head: &ChangeHead,
+        profile: Name,
+        operation: Operation,
+    ) -> Result<Changed<v1::Profile>, Status> {
+        let (mut profile, outcome) = self.change_resource::<Profile>(head, profile, Intent::Apply(operation)).await?;
+        profile.iter_mut().for_each(|profile| self.add_devices(&self.cluster.local_state(), profile));
+        Ok((profile, outcome))
+    }
+}

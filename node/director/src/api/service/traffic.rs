@@ -1,0 +1,79 @@
+//! Current and past rates.
+
+use tonic::{Request, Response, Status};
+use twinrail_proto::domain::{AdapterKind, Name, ResourceKind};
+use twinrail_proto::grpc::convert::{Path, parse_adapter, parse_reference};
+use twinrail_proto::grpc::v1;
+use twinrail_raft_store::state::State;
+
+use crate::HistorySubject;
+use crate::api::Api;
+use crate::api::call::{Head, Reply};
+use crate::api::resource::checked;
+use crate::api::status::not_found;
+
+/// Three lists of this length fit on a screen.
+const DEFAULT_LIMIT: u32 = 10;
+/// As for the pages of lists.
+const MAX_LIMIT: u32 = 1000;
+
+#[tonic::async_trait]
+impl v1::traffic_service_server::TrafficService for Api {
+    async fn get_traffic(&self, request: Request<v1::GetTrafficRequest>) -> Reply<v1::Traffic> {
+        let (head, v1::GetTrafficRequest { limit }) = Head::split(request);
+        let limit = if limit == 0 { DEFAULT_LIMIT } else { limit.min(MAX_LIMIT) };
+        let directors: Vec<_> = self.read(&head, true).await?.directors().keys().cloned().collect();
+        Ok(Response::new(self.cluster.traffic(&directors, limit).await))
+    }
+
+    async fn get_history(&self, request: Request<v1::GetHistoryRequest>) -> Reply<v1::History> {
+        let (head, v1::GetHistoryRequest { resource, director, span }) = Head::split(request);
+        let span = checked(|problems| problems.check(&Path::Root("span"), v1::HistorySpan::try_from(span)))?;
+        let subject = find_subject(&*self.read(&head, true).await?, &resource, &director)?;
+        Ok(Response::new(self.cluster.history(subject, span.into()).await?))
+    }
+}
+
+fn find_subject(state: &State, resource: &str, director: &str) -> Result<HistorySubject, Status> {
+    let find = |kind| find_resource(state, kind, "resource", resource);
+    let subject = match resource.split('/').collect::<Vec<_>>()[..] {
+        ["servers", _] => HistorySubject::Server(find(ResourceKind::Server)?),
+        ["lans", _] => HistorySubject::Network(AdapterKind::Vnic, find(ResourceKind::Lan)?),
+        ["sans", _] => HistorySubject::Network(AdapterKind::Vhba, find(ResourceKind::San)?),
+        ["profiles", _, "vnics", _] => find_adapter(state, AdapterKind::Vnic, resource)?,
+        ["profiles", _, "vhbas", _] => find_adapter(state, AdapterKind::Vhba, resource)?,
+        _ => return invalid("resource", "expected the name of a vNIC, vHBA, server, LAN or SAN, such as servers/s1"),
+    };
+    match subject {
+        _ if director.is_empty() => Ok(subject),
+        HistorySubject::Network(kind, network) => {
+            let director = find_resource(state, ResourceKind::Director, "director", director)?;
+            Ok(HistorySubject::Uplink { kind, network, director })
+        }
+        _ => invalid("director", "applies only to a LAN or SAN"),
+    }
+}
+
+fn find_resource(state: &State, kind: ResourceKind, field: &'static str, resource: &str) -> Result<Name, Status> {
+    let name = checked(|problems| parse_reference(kind, resource, &Path::Root(field), problems))?;
+    let exists = match kind {
+        ResourceKind::Server => state.servers().contains_key(&name),
+        ResourceKind::Lan => state.lans().contains_key(&name),
+        ResourceKind::San => state.sans().contains_key(&name),
+        ResourceKind::Director => state.directors().contains_key(&name),
+        _ => false,
+    };
+    if exists { Ok(name) } else { Err(not_found(kind.noun(), name.as_str(), resource)) }
+}
+
+fn find_adapter(state: &State, kind: AdapterKind, resource: &str) -> Result<HistorySubject, Status> {
+    let (profile, name) = checked(|problems| parse_adapter(kind, resource, &Path::Root("resource"), problems))?;
+    let mut adapters = state.profiles().get(&profile).into_iter().flat_map(|profile| profile.value.adapters());
+    let adapter = adapters.find(|adapter| adapter.kind == kind && *adapter.name == name);
+    let adapter = adapter.ok_or_else(|| not_found("adapter", &format!("{profile}/{name}"), resource))?;
+    Ok(HistorySubject::Adapter(adapter.id))
+}
+
+fn invalid<T>(field: &'static str, problem: &str) -> Result<T, Status> {
+    checked(|problems| problems.check(&Path::Root(field), Err(problem)))
+}

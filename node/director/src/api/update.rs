@@ -1,0 +1,107 @@
+//! Partial updates: fields that the mask does not name come from the newest state.
+
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::time::Duration;
+
+use prost::{Message, Name};
+use prost_types::FieldMask;
+use tonic::{Code, Status};
+use twinrail_proto::domain::Revision;
+use twinrail_proto::grpc::convert::Problems;
+use twinrail_proto::grpc::update::Scope;
+use twinrail_raft_store::state::{Operation, State};
+
+use super::Api;
+use super::call::ChangeHead;
+use crate::digest;
+
+/// A director that is further behind asks the leader instead.
+const APPLIED_WITHIN: Duration = Duration::from_millis(100);
+
+/// What a client sent of a resource.
+pub struct Update<M> {
+    sent: M,
+    scope: Scope,
+    if_match: Option<Revision>,
+    /// The same however often it comes, whatever the resource is by then.
+    asked: u64,
+    /// Cleared by the first attempt.
+    optimistic: AtomicBool,
+}
+
+impl<M: Message + Name + Default + Clone> Update<M> {
+    pub fn read(
+        sent: M,
+        mask: Option<&FieldMask>,
+        if_match: Option<Revision>,
+        problems: &mut Problems,
+    ) -> Option<Self> {
+        let scope = Scope::read::<M>(mask, problems)?;
+        let asked = digest(
+            &[scope.asked(&sent).encode_to_vec(), mask.map(Message::encode_to_vec).unwrap_or_default()].concat(),
+        );
+        Some(Self { sent, scope, if_match, asked, optimistic: AtomicBool::new(true) })
+    }
+
+    /// For a resource whose operation checks no etag, so that a stale base would go unnoticed.
+    pub fn without_etag(self) -> Self {
+        Self { optimistic: AtomicBool::new(false), ..self }
+    }
+
+    /// The head under which it is made: what the client asked for does not depend on what the resource is just now.
+    pub fn head(&self, head: &ChangeHead) -> ChangeHead {
+        match self.scope {
+            Scope::Whole => head.clone(),
+            Scope::Known | Scope::Named(_) => head.clone().asking(self.asked),
+        }
+    }
+
+    /// A client that repeats an applied change has no fields left to name.
+    fn names_nothing(&self) -> bool {
+        matches!(&self.scope, Scope::Named(paths) if paths.is_empty())
+    }
+
+    /// Whether a concurrent change came between the read and the update, and there is time to retry.
+    pub fn try_again(&self, head: &ChangeHead, status: &Status) -> bool {
+        self.scope != Scope::Whole && self.if_match.is_none() && status.code() == Code::Aborted && head.in_time()
+    }
+}
+
+impl Api {
+    /// The operation that an update comes to, and the head under which it is made. `present`: the resource, and the revision that changed it last. `read`: the
+    /// operation that makes a resource what the message says.
+    pub(crate) async fn merge<M: Message + Name + Default + Clone>(
+        &self,
+        head: &ChangeHead,
+        update: &Update<M>,
+        present: impl Fn(&State) -> Result<(M, Revision), Status>,
+        read: impl Fn(M, Option<Revision>) -> Result<Operation, Status>,
+    ) -> Result<(ChangeHead, Operation), Status> {
+        if update.scope == Scope::Whole {
+            return Ok((head.clone(), read(update.sent.clone(), update.if_match)?));
+        }
+        // The first attempt saves the quorum round of a read. If its base is stale, the leader rejects the etag.
+        if update.optimistic.swap(false, Relaxed)
+            && update.if_match.is_none()
+            && !update.names_nothing()
+            && self.cluster.follows_up_to(Revision(self.last_change.load(Relaxed)), APPLIED_WITHIN).await
+        {
+            let base = present(&self.cluster.local_state());
+            if let Ok(operation) =
+                base.and_then(|(it, modified)| read(update.scope.merge(&it, &update.sent), Some(modified)))
+            {
+                return Ok((head.clone(), operation));
+            }
+        }
+        let (present, modified) = {
+            let state = self.read(head.head(), false).await?;
+            if let Some(asked) = head.answered(&state) {
+                let head = if update.names_nothing() { head.clone().asking(asked) } else { head.clone() };
+                return Ok((head, Operation::RepeatAnswer));
+            }
+            present(&state)?
+        };
+        let operation = read(update.scope.merge(&present, &update.sent), update.if_match.or(Some(modified)))?;
+        Ok((head.clone(), operation))
+    }
+}

@@ -1,0 +1,63 @@
+//! The consequences of draining or removing a director.
+
+use twinrail_failover::placement;
+use twinrail_proto::domain::{Name, ResourceKind};
+use twinrail_proto::grpc::convert::{adapter_name, resource_name};
+use twinrail_proto::grpc::v1::{Disruption, Reason};
+
+use super::warning;
+use crate::core::Core;
+
+/// The resource names of the adapters that a drain leaves, or has left, on a director. Takes the state lock.
+pub(crate) fn staying_adapters(core: &Core, director: &Name) -> Vec<String> {
+    drain(core, director).into_iter().map(|warning| warning.resource).collect()
+}
+
+pub(super) fn drain(core: &Core, director: &Name) -> Vec<Disruption> {
+    core.with_view(|state, view| {
+        let staying = placement::drain(view, director).stranded;
+        let warnings = staying.into_iter().filter_map(|id| state.adapter(id)).map(|(profile, adapter)| {
+            let text = format!(
+                "{}/{} stays on director {director}: no other director can serve it, so stopping {director} stops its \
+                 traffic",
+                profile.name, adapter.name
+            );
+            warning(adapter_name(&profile.name, adapter.kind, adapter.name), Reason::AdapterStays, text)
+        });
+        warnings.collect()
+    })
+}
+
+pub(super) fn removal(core: &Core, director: &Name) -> Disruption {
+    let voters = core.voter_ids().into_iter().filter_map(|id| core.members.name_of(id));
+    let remaining: Vec<Name> = voters.filter(|voter| voter != director).collect();
+    let reachable = remaining.iter().filter(|voter| **voter == core.own || core.control.is_alive(voter)).count();
+    let text = format!(
+        "director {director} leaves the cluster permanently, and needs a new ID and an empty store to rejoin. {}",
+        describe_quorum(remaining.len(), reachable)
+    );
+    warning(resource_name(ResourceKind::Director, director), Reason::DirectorRemoved, text)
+}
+
+fn describe_quorum(voters: usize, reachable: usize) -> String {
+    let quorum = voters / 2 + 1;
+    let tolerance = match reachable.saturating_sub(quorum) {
+        0 => "the next failure of a director stops all traffic that has no quorum grace".to_owned(),
+        1 => "the cluster survives the failure of one more director".to_owned(),
+        losses => format!("the cluster survives the failure of {losses} more directors"),
+    };
+    format!("The quorum is then {quorum} of {voters}, with {reachable} reachable: {tolerance}")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_reachable_voters_add_fault_tolerance() {
+        assert!(describe_quorum(2, 2).contains("2 of 2, with 2 reachable: the next failure"));
+        assert!(describe_quorum(4, 3).contains("3 of 4, with 3 reachable: the next failure"));
+        assert!(describe_quorum(4, 4).ends_with("one more director"));
+        assert!(describe_quorum(5, 5).ends_with("2 more directors"));
+    }
+}

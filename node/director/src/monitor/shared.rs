@@ -1,0 +1,102 @@
+//! The current list of problems, shared by all parts of a director. Its locks are taken last.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+use serde::{Deserialize, Serialize};
+use twinrail_failover::Moment;
+use twinrail_proto::domain::{ClusterProblem, Name, ProblemKey, ResourceKind, Severity};
+use twinrail_proto::grpc::convert::{reference, resource_name, timestamp};
+use twinrail_proto::grpc::v1;
+use twinrail_raft_store::state::State;
+
+use crate::problems::list::Problems;
+
+pub(super) const STARTING: &str = "the director has just started, and has not checked everything yet";
+
+pub type ProfileStates = Arc<BTreeMap<Name, &'static str>>;
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(super) struct Snapshot {
+    /// Differs whenever the rest does.
+    pub version: u64,
+    pub problems: Problems,
+    pub computed_by: Option<Name>,
+    pub incomplete: String,
+}
+
+#[derive(Default)]
+pub struct Monitor {
+    pub(super) current: Mutex<Current>,
+    pub(super) webhook_error: Mutex<Option<String>>,
+}
+
+#[derive(Default)]
+pub(super) struct Current {
+    pub snapshot: Arc<Snapshot>,
+    /// When a leader last confirmed the snapshot. `None` if this director computed it.
+    pub received: Option<Moment>,
+    /// Set if this director computed the snapshot as the leader.
+    pub profile_states: Option<ProfileStates>,
+}
+
+impl Monitor {
+    pub(super) fn snapshot(&self) -> Arc<Snapshot> {
+        self.current.lock().snapshot.clone()
+    }
+
+    /// Whether this director computed the list as a leader with a quorum.
+    pub fn is_leading(&self) -> bool {
+        self.current.lock().profile_states.is_some()
+    }
+
+    /// Empty except on the leader.
+    pub fn profile_states(&self) -> ProfileStates {
+        self.current.lock().profile_states.clone().unwrap_or_default()
+    }
+
+    pub fn set_webhook_error(&self, error: Option<String>) {
+        *self.webhook_error.lock() = error;
+    }
+
+    pub fn list(&self, state: &State, with_cleared: bool) -> v1::ProblemList {
+        let snapshot = self.snapshot();
+        let Snapshot { version: _, problems, computed_by, incomplete } = &*snapshot;
+        let listed = problems.open.iter().chain(problems.cleared.iter().filter(|_| with_cleared));
+        v1::ProblemList {
+            problems: listed.map(|problem| write_problem(state, problem)).collect(),
+            computed_by: reference(ResourceKind::Director, computed_by.as_ref()),
+            incomplete: if computed_by.is_some() { incomplete.clone() } else { STARTING.to_owned() },
+        }
+    }
+}
+
+fn write_problem(state: &State, problem: &ClusterProblem) -> v1::ClusterProblem {
+    let ClusterProblem { name, key, profiles, adapters, text, next_step, started, cleared, occurrences } =
+        problem.clone();
+    let ProblemKey { severity, subject, reason, part } = key;
+    let severity = match severity {
+        Severity::Critical => v1::Severity::Critical,
+        Severity::Warning => v1::Severity::Warning,
+        Severity::Info => v1::Severity::Info,
+    };
+    let acknowledgement = state.acknowledgement(&name);
+    v1::ClusterProblem {
+        name: format!("problems/{name}"),
+        reason,
+        severity: severity.into(),
+        subject,
+        part,
+        profiles: profiles.iter().map(|profile| resource_name(ResourceKind::Profile, profile)).collect(),
+        adapters: adapters.into_iter().collect(),
+        start_time: Some(timestamp(started)),
+        clear_time: cleared.map(timestamp),
+        text,
+        next_step,
+        occurrences,
+        acknowledged_by: acknowledgement.map(|given| given.actor.clone()).unwrap_or_default(),
+        acknowledge_time: acknowledgement.map(|given| timestamp(given.at)),
+    }
+}

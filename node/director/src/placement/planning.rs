@@ -1,0 +1,124 @@
+//! The plans that calls of the API need, made from the state and the control core's view of the world.
+
+use twinrail_common::clock;
+use twinrail_common::telemetry;
+use twinrail_control::planned_change;
+use twinrail_failover::placement::{self, View};
+use twinrail_proto::domain::{
+    AdapterId, AdapterKind, FailoverCause, HomeMove, Name, Profile, QosPolicy, ResourceKey, ResourceKind, Revision,
+};
+use twinrail_proto::grpc::convert::adapter_name;
+use twinrail_raft_store::state::{Operation, Rejection, State, Vocabulary};
+
+use crate::calls::message::{CallError, Intent};
+use crate::core::{Core, unix_millis};
+
+/// A change that this director may not know.
+pub fn unreadable(director: &Name) -> CallError {
+    CallError::InvalidTarget(format!(
+        "director '{director}' may run a version that does not support this change: upgrade and start it, or remove it"
+    ))
+}
+
+/// The problem of a stalled director.
+pub const NO_LEASE: &str = "is reachable but has no lease: check TCP connectivity between it and the leader";
+
+impl Core {
+    /// Decides with the planner's view of the world as it is now.
+    pub fn with_view<T>(&self, decide: impl FnOnce(&State, &View<'_>) -> T) -> T {
+        let (world, state) = (self.control.world(), self.state.read());
+        world.view(&state, |view| decide(&state, view))
+    }
+
+    pub fn plan_intent(&self, intent: &Intent) -> Result<Operation, CallError> {
+        match intent {
+            Intent::Apply(Operation::BindProfile { profile, server, if_match, .. }) => Ok(Operation::BindProfile {
+                profile: profile.clone(),
+                server: server.clone(),
+                homes: self.control.world().homes_on(&self.state.read(), profile, server),
+                if_match: *if_match,
+            }),
+            // A director that can read a pending release can read this too, also if it is off and cannot say so.
+            Intent::Apply(cancel @ Operation::CancelRelease { profile, .. }) if self.is_pending(profile) => {
+                Ok(cancel.clone())
+            }
+            // During an upgrade, a new policy waits for `qos enforce` like the older ones.
+            Intent::Apply(Operation::CreateQosPolicy(policy)) => {
+                let enforced = self.state.read().level() >= Vocabulary::RELEASE_0_3;
+                Ok(Operation::CreateQosPolicy(QosPolicy { enforced, ..policy.clone() }))
+            }
+            Intent::Apply(operation) => {
+                if let Operation::AttachServer { name, machine_id, rails, key: _ } = operation {
+                    let path_table = self.links.paths().borrow().clone();
+                    let delay = self.control.read(|it| it.timing().of_others(clock::now()).lease());
+                    let checked = self.claims.check((name, machine_id, *rails), &self.state.read(), &path_table, delay);
+                    checked.map_err(CallError::Claim)?;
+                }
+                self.check_level(operation)?;
+                match self.director_without(Vocabulary::TAKES_BACK) {
+                    Some(_) => Ok(operation.clone()),
+                    None => Ok(self.state.read().with_former(operation.clone())),
+                }
+            }
+            Intent::MoveHome { profile, kind, adapter, to, if_match } => {
+                self.plan_move(profile, *kind, adapter, to, *if_match)
+            }
+            Intent::Rebalance => Ok(self.with_view(|state, view| {
+                self.planned_change(state, placement::rebalance(view).moves, FailoverCause::Rebalance)
+            })),
+            Intent::TransferLeadership { to, done } => {
+                let to = done.as_ref().or(to.as_ref()).unwrap_or(&self.own);
+                Ok(Operation::TransferLeadership { to: to.clone() })
+            }
+        }
+    }
+
+    fn is_pending(&self, profile: &Name) -> bool {
+        let state = self.state.read();
+        state
+            .profiles()
+            .get(profile)
+            .and_then(|it| it.value.binding.as_ref())
+            .is_some_and(|it| it.pending.is_some() || it.prepared.is_some())
+    }
+
+    fn plan_move(
+        &self,
+        profile: &Name,
+        kind: AdapterKind,
+        adapter: &Name,
+        to: &Name,
+        if_match: Option<Revision>,
+    ) -> Result<Operation, CallError> {
+        self.with_view(|state, view| {
+            let found = state.profiles().get(profile).ok_or_else(|| unknown(ResourceKind::Profile, profile))?;
+            if if_match.is_some_and(|expected| expected != found.modified) {
+                return Err(CallError::Rejected(Rejection::StaleEtag {
+                    key: ResourceKey { kind: ResourceKind::Profile, name: profile.clone() },
+                    seen: if_match.unwrap_or_default(),
+                    present: found.modified,
+                }));
+            }
+            let id = adapter_id(&found.value, kind, adapter)?;
+            let moves =
+                placement::move_to(view, id, to).map_err(|error| CallError::InvalidTarget(error.to_string()))?;
+            Ok(self.planned_change(state, vec![moves], FailoverCause::Operator))
+        })
+    }
+
+    fn planned_change(&self, state: &State, moves: Vec<HomeMove>, cause: FailoverCause) -> Operation {
+        let trace_id = telemetry::trace_id(&tracing::Span::current());
+        planned_change(state, moves, cause, &self.own, unix_millis(), trace_id)
+    }
+}
+
+pub fn unknown(kind: ResourceKind, name: &Name) -> CallError {
+    let key = ResourceKey { kind, name: name.clone() };
+    CallError::Rejected(Rejection::NotFound { key, field: None })
+}
+
+fn adapter_id(profile: &Profile, kind: AdapterKind, name: &Name) -> Result<AdapterId, CallError> {
+    let found = profile.adapters().find(|it| it.kind == kind && it.name == name);
+    let unknown = || Rejection::AdapterNotFound { adapter: adapter_name(&profile.name, kind, name) };
+    found.map(|it| it.id).ok_or_else(|| CallError::Rejected(unknown()))
+}

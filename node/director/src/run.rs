@@ -1,0 +1,172 @@
+//! A director on a real machine: it opens its disk, sockets and threads, and runs until a signal arrives.
+
+use std::io;
+use std::net::SocketAddr;
+use std::os::fd::AsFd;
+use std::sync::Arc;
+
+use futures::future::LocalBoxFuture;
+use tokio::net::TcpListener;
+use tokio::sync::mpsc;
+use tokio_stream::wrappers::ReceiverStream;
+use twinrail_common::config::{DirectorConfig, INTERNAL_PORT, rail_kinds, rails_config};
+use twinrail_common::link::prioritize;
+use twinrail_common::process::signals;
+use twinrail_common::process::systemd;
+use twinrail_common::telemetry::metrics;
+use twinrail_datapath::auth::Keyring;
+use twinrail_datapath::{DirectorDatapath, StartError};
+use twinrail_proto::domain::Rail;
+use twinrail_proto::rail::ClusterTag;
+use twinrail_storage::commands::rdma::DataPorts;
+
+use super::access::listen::{Accepted, Acceptor, bind_socket};
+use super::access::security::Security;
+use super::access::start::{KeysError, wait_for_keys};
+use super::assembly::{Director, Environment};
+use super::bootstrap::BootstrapError;
+use super::error::DirectorError;
+use super::metrics::DirectorMetrics;
+use super::network::watch_network;
+use super::raft::RaftSettings;
+use super::recovery::rejoin::{open_store, with_newest_state};
+use super::restart;
+use super::serving::publish::datapath_events;
+use super::traffic::history;
+use super::traffic::sample::{sample_adapters, sample_ports};
+use super::vhba::{Setting, Vhbas};
+use super::webhook;
+
+/// News from the datapath's threads that wait to be taken: an announcement for each vNIC that a director gets from another one. Of more
+/// the receipt does not say when they were announced; paths are looked at as a whole.
+const DATAPATH_NEWS: usize = 1 << 16;
+/// Connections that wait for their server; further ones wait in their own tasks.
+const ACCEPTED: usize = 64;
+
+/// Runs until a signal asks to stop, or a part fails.
+pub fn run(config: DirectorConfig) -> LocalBoxFuture<'static, Result<(), DirectorError>> {
+    Box::pin(async {
+        match run_until_told(config).await {
+            Err(why @ (DirectorError::OtherBranch | DirectorError::Refused(BootstrapError::OtherName { .. }))) => {
+                tracing::warn!("{why}: restarting");
+                Err(DirectorError::StartAnew(restart::again()))
+            }
+            Err(DirectorError::RestartRequested) => {
+                tracing::info!("restarting into the installed program");
+                // A restart by systemd also applies changes to the unit.
+                if systemd::is_supervised() { Ok(()) } else { Err(DirectorError::StartAnew(restart::into_installed())) }
+            }
+            ended => ended,
+        }
+    })
+}
+
+async fn run_until_told(mut config: DirectorConfig) -> Result<(), DirectorError> {
+    let own = config.own().expect("the configuration was checked").clone();
+    config.mode().warn();
+    let store = open_store(&config, own.id)?;
+    let is_new = store.last == 0 && store.view.read().cluster().is_none();
+    let security = systemd::waiting_for("the cluster's CA", wait_for_keys(&config, is_new)).await?;
+    config.reload_directors();
+    let dial = security.dial();
+    let (store, stays) =
+        systemd::waiting_for("other directors", with_newest_state(&config, &dial, own.id, store)).await?;
+    config.follow_names(store.view.read().directors().values().map(|it| &it.value));
+    let internal = listen_internal(&config).await?;
+    let public = listen("the API", config.listen.api, "check whether the port is in use").await?;
+    let scraped = listen("metrics", config.listen.metrics, "check whether the port is in use").await?;
+    let bind = |path: std::path::PathBuf| bind_socket(&path).map_err(|source| DirectorError::Socket { path, source });
+    let socket = config.socket().map(bind).transpose()?;
+    let ((to_internal, internal_callers), (to_public, public_callers)) = (acceptor(&security)?, acceptor(&security)?);
+
+    let (news, heard) = mpsc::channel(DATAPATH_NEWS);
+    let datapath =
+        Arc::new(DirectorDatapath::start(datapath_config(&config, &security.keyring), datapath_events(news))?);
+    let watched = Arc::downgrade(&datapath);
+    let vhbas =
+        Vhbas::start(vhba_setting(&config, &security.keyring)?).map_err(|source| DirectorError::Vhbas { source })?;
+    let environment = Environment {
+        store,
+        frames: datapath,
+        news: heard,
+        vhbas,
+        dial,
+        security,
+        raft: RaftSettings::default(),
+        stays,
+    };
+    let mut director = Director::start(config, environment).await?;
+    director.spawn("metrics", metrics::serve(scraped, DirectorMetrics::new(director.core.clone())));
+    director.spawn("network", watch_network(director.core.clone(), watched));
+    director.spawn("adapter rates", sample_adapters(director.core.clone()));
+    director.spawn("port rates", sample_ports(director.core.clone()));
+    director.spawn("history", history::collect(director.core.clone()));
+    if let Some(config) = director.core.config.webhook.clone() {
+        director.spawn("webhook", webhook::notify(director.core.clone(), config));
+    }
+    for listener in internal {
+        director.spawn("the internal port", to_internal.clone().serve_tcp(listener));
+    }
+    if let Some(socket) = socket {
+        director.spawn("the API's socket", to_public.clone().serve_socket(socket));
+    }
+    director.spawn("the API's port", to_public.serve_tcp(public));
+    director.serve_internal(internal_callers);
+    director.serve_public(public_callers);
+    systemd::ready();
+    director
+        .run(Box::pin(async {
+            let signal = signals::stop_requested().await;
+            tracing::info!(signal, "stopping");
+        }))
+        .await
+}
+
+/// What hands connections to a server, and that server's end.
+fn acceptor(security: &Security) -> Result<(Acceptor, ReceiverStream<io::Result<Accepted>>), KeysError> {
+    let tls = security.keys.as_ref().map(|it| twinrail_security::acceptor(it.own.clone())).transpose()?;
+    let (accepted, incoming) = mpsc::channel(ACCEPTED);
+    Ok((Acceptor { security: security.clone(), tls, accepted, throttle: Arc::default() }, incoming.into()))
+}
+
+fn datapath_config(config: &DirectorConfig, keyring: &Keyring) -> twinrail_datapath::DirectorConfig {
+    let kinds = rail_kinds(config.rail, &config.verbs);
+    let rails = rails_config(&config.cluster, config.rails.addresses(), kinds, config.carrier, &config.timing.values());
+    let rails = twinrail_datapath::RailsConfig { keyring: keyring.clone(), ..rails };
+    twinrail_datapath::DirectorConfig {
+        rails,
+        threads: config.threads(),
+        recorder: config.trial.flight_recorder.clone(),
+    }
+}
+
+fn vhba_setting(config: &DirectorConfig, keyring: &Keyring) -> Result<Setting, StartError> {
+    let rails = config.rails.addresses();
+    Ok(Setting {
+        own: config.name.clone(),
+        cluster: ClusterTag::of(&config.cluster),
+        rails,
+        data: DataPorts::open(rails, &rail_kinds(config.rail, &config.verbs))?,
+        keyring: keyring.clone(),
+        longest_pause: config.timing.values().longest_pause(),
+        threads: config.threads(),
+        poll: config.vhba.poll,
+        skip_fence: config.trial.skips_fence(),
+    })
+}
+
+async fn listen(what: &'static str, address: SocketAddr, hint: &'static str) -> Result<TcpListener, DirectorError> {
+    TcpListener::bind(address).await.map_err(|source| DirectorError::Listen { what, address, source, hint })
+}
+
+async fn listen_internal(config: &DirectorConfig) -> Result<Vec<TcpListener>, DirectorError> {
+    let mut listeners = Vec::new();
+    for rail in Rail::ALL {
+        let address = SocketAddr::new(config.rails.addresses().on(rail), INTERNAL_PORT);
+        let hint = "check that this machine has the addresses in [rails], and that no other director runs on it";
+        let listener = listen("directors and agents", address, hint).await?;
+        prioritize(listener.as_fd());
+        listeners.push(listener);
+    }
+    Ok(listeners)
+}

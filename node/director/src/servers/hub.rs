@@ -1,0 +1,346 @@
+//! The streams of the attached agents, and the state of their devices.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use parking_lot::Mutex;
+use tokio::sync::{Notify, mpsc, oneshot};
+use tonic::Status;
+use twinrail_common::status::reason::{problem, reason_of};
+use twinrail_control::ServerPath;
+use twinrail_failover::spares::{Defined, Offer};
+use twinrail_proto::domain::{AdapterId, CaStep, Epoch, Name, Prepared, Revision};
+use twinrail_proto::grpc::internal::v1::device_report::Device;
+use twinrail_proto::grpc::internal::v1::inspect_server_response::Contact;
+use twinrail_proto::grpc::internal::v1::{
+    ApplicationReport, CaProgress, DefinedApplication, DeviceReport, DirectorMessage, Inspection, InspectionResult,
+    Lun, PathReport, PreparedReport, QosReport, VhbaPath,
+};
+use twinrail_proto::grpc::v1::{Carrier, Problem, Reason};
+use twinrail_security::Seconds;
+
+use crate::control::convert::server_paths;
+
+/// The stream to an agent. It does not keep the stream open.
+type Outgoing = mpsc::WeakSender<Result<DirectorMessage, Status>>;
+
+const LONGEST_VERSION: usize = 64;
+
+#[derive(Default)]
+pub struct AgentHub {
+    agents: Mutex<BTreeMap<Name, Attached>>,
+    sessions: AtomicU64,
+    inspections: AtomicU64,
+}
+
+/// One agent's stream, and its last reports.
+#[derive(Default)]
+struct Attached {
+    session: u64,
+    wake: Arc<Notify>,
+    followed: (Revision, Epoch),
+    devices: BTreeMap<AdapterId, DeviceState>,
+    vhbas: BTreeMap<AdapterId, VhbaReport>,
+    carriers: BTreeMap<AdapterId, Carrier>,
+    qos: QosReport,
+    paths: Vec<ServerPath>,
+    problems: Vec<Problem>,
+    version: String,
+    rail_mbps: Option<u32>,
+    offer: Offer,
+    applications: Vec<ApplicationReport>,
+    prepared: Vec<PreparedReport>,
+    /// None: the agent is of a release that cannot inspect.
+    outgoing: Option<Outgoing>,
+    /// By the number of the inspection.
+    awaited: BTreeMap<u64, oneshot::Sender<InspectionResult>>,
+    /// None: the agent has no certificate.
+    certificate_ends: Option<Seconds>,
+    ca_progress: Option<CaProgress>,
+}
+
+impl Attached {
+    fn ca_step(&self, fingerprint: &str) -> Option<CaStep> {
+        CaStep::from_number(self.ca_progress.as_ref().filter(|progress| progress.fingerprint == fingerprint)?.step)
+    }
+}
+
+/// A vHBA as its server's agent has it.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct VhbaReport {
+    pub luns: Vec<Lun>,
+    pub path: VhbaPath,
+}
+
+/// How an adapter's device is on its server, as far as this director was told.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum DeviceState {
+    /// The server's agent is not attached here.
+    Unattached,
+    /// The agent has not spoken of it.
+    Unheard,
+    Up,
+    /// Why the agent cannot create it, or why it passes no traffic.
+    Failed(Problem),
+}
+
+impl AgentHub {
+    /// Makes the agents of these servers hear the newest assignment; `None`: of all servers.
+    pub fn notify(&self, servers: Option<&BTreeSet<Name>>) {
+        for (name, agent) in self.agents.lock().iter() {
+            if servers.is_none_or(|servers| servers.contains(name)) {
+                agent.wake.notify_one();
+            }
+        }
+    }
+
+    /// Drops the message if the agent is not attached, or has not read the previous ones.
+    pub fn try_send(&self, server: &Name, message: DirectorMessage) {
+        let sender = self.agents.lock().get(server).and_then(|agent| agent.outgoing.as_ref()?.upgrade());
+        if let Some(sender) = sender {
+            _ = sender.try_send(Ok(message));
+        }
+    }
+
+    pub fn attached(&self, server: &Name) -> bool {
+        self.agents.lock().contains_key(server)
+    }
+
+    /// Whether the server's agent is attached without a certificate.
+    pub fn is_open(&self, server: &Name) -> bool {
+        self.agents.lock().get(server).is_some_and(|it| it.certificate_ends.is_none())
+    }
+
+    /// When the certificate of each attached server ends.
+    pub fn certificates(&self) -> Vec<(Name, Seconds)> {
+        self.agents.lock().iter().filter_map(|(server, it)| Some((server.clone(), it.certificate_ends?))).collect()
+    }
+
+    /// Empty if the agent is not attached, or is older than 0.3.
+    pub fn version(&self, server: &Name) -> String {
+        self.agents.lock().get(server).map(|agent| agent.version.clone()).unwrap_or_default()
+    }
+
+    /// A server is not trusted to write to the operator's terminal, so only printable characters are kept.
+    pub(super) fn on_version(&self, server: &Name, session: u64, version: &str) {
+        let printable = version.chars().filter(char::is_ascii_graphic).take(LONGEST_VERSION);
+        self.update(server, session, |agent| agent.version = printable.collect());
+    }
+
+    pub(super) fn on_defined(&self, server: &Name, session: u64, defined: &[DefinedApplication]) {
+        self.update(server, session, |agent| agent.offer.applications = read_defined(defined));
+    }
+
+    /// The server's applications and devices. None: it is not attached.
+    pub fn offer(&self, server: &Name) -> Option<Offer> {
+        self.agents.lock().get(server).map(|agent| agent.offer.clone())
+    }
+
+    /// The agent's last report on the application of the profile, by the name that the server knows.
+    pub fn application(&self, server: &Name, profile: &Name) -> Option<ApplicationReport> {
+        self.agents.lock().get(server)?.applications.iter().find(|it| it.profile == profile.as_str()).cloned()
+    }
+
+    /// The last report of a live move's target.
+    pub fn prepared(&self, Prepared { server, since }: &Prepared) -> Option<PreparedReport> {
+        self.agents.lock().get(server)?.prepared.iter().find(|it| it.bound_since == since.0).cloned()
+    }
+
+    pub(super) fn on_certificate(&self, server: &Name, session: u64, ends: Seconds) {
+        self.update(server, session, |agent| agent.certificate_ends = Some(ends));
+    }
+
+    /// The step that the server has completed in the rotation to this CA.
+    pub fn ca_step(&self, server: &Name, fingerprint: &str) -> Option<CaStep> {
+        self.agents.lock().get(server)?.ca_step(fingerprint)
+    }
+
+    /// Sends their assignments to the agents that have not completed this step, if those have changed.
+    pub fn wake_lagging(&self, fingerprint: &str, step: CaStep) {
+        let agents = self.agents.lock();
+        agents
+            .values()
+            .filter(|agent| agent.ca_step(fingerprint) < Some(step))
+            .for_each(|agent| agent.wake.notify_one());
+    }
+
+    /// The highest revision and epoch that servers have followed, among those that refuse their assignments as too old.
+    pub fn followed(&self) -> Option<(Revision, Epoch)> {
+        let agents = self.agents.lock();
+        let followed = agents.values().map(|it| it.followed);
+        followed.reduce(|one, other| (one.0.max(other.0), one.1.max(other.1))).filter(|(revision, _)| revision.0 > 0)
+    }
+
+    /// How the device of this adapter is on this server.
+    pub fn device(&self, server: &Name, adapter: AdapterId) -> DeviceState {
+        match self.agents.lock().get(server) {
+            Some(agent) => agent.devices.get(&adapter).cloned().unwrap_or(DeviceState::Unheard),
+            None => DeviceState::Unattached,
+        }
+    }
+
+    /// The problems that the server's agent reported.
+    pub fn problems(&self, server: &Name) -> Vec<Problem> {
+        self.agents.lock().get(server).map(|agent| agent.problems.clone()).unwrap_or_default()
+    }
+
+    /// The server's queues. The texts of the problems name the server.
+    pub fn qos(&self, server: &Name) -> QosReport {
+        let mut report = self.agents.lock().get(server).map(|agent| agent.qos.clone()).unwrap_or_default();
+        for problem in &mut report.not_enforced {
+            problem.text = format!("server {server}: {}", problem.text.replace(char::is_control, "?"));
+        }
+        report
+    }
+
+    /// The speed of the server's slower rail, as its agent reported it.
+    pub fn rail_mbps(&self, server: &Name) -> Option<u32> {
+        self.agents.lock().get(server)?.rail_mbps
+    }
+
+    /// The paths that the server's agent reported.
+    pub fn paths(&self, server: &Name) -> Vec<ServerPath> {
+        self.agents.lock().get(server).map(|agent| agent.paths.clone()).unwrap_or_default()
+    }
+
+    /// Sends an inspection to the server's agent and waits for the result. The caller sets the timeout.
+    pub async fn inspect(&self, server: &Name, inspection: Inspection) -> Result<InspectionResult, Contact> {
+        let (number, (sender, result)) = (self.inspections.fetch_add(1, Ordering::Relaxed), oneshot::channel());
+        let outgoing = {
+            let mut agents = self.agents.lock();
+            let agent = agents.get_mut(server).ok_or(Contact::Recent)?;
+            let outgoing = agent.outgoing.as_ref().ok_or(Contact::OldAgent)?.upgrade().ok_or(Contact::Recent)?;
+            agent.awaited.retain(|_, it| !it.is_closed());
+            agent.awaited.insert(number, sender);
+            outgoing
+        };
+        let inspection = Some(Inspection { number, ..inspection });
+        outgoing.send(Ok(DirectorMessage { inspection, ..Default::default() })).await.map_err(|_| Contact::Recent)?;
+        drop(outgoing);
+        result.await.map_err(|_| Contact::Recent)
+    }
+
+    pub(super) fn on_inspected(&self, server: &Name, session: u64, result: InspectionResult) {
+        self.update(server, session, |agent| _ = agent.awaited.remove(&result.number).map(|it| it.send(result)));
+    }
+
+    /// What the server's agent said of this vHBA.
+    pub fn vhba(&self, server: &Name, adapter: AdapterId) -> Option<VhbaReport> {
+        self.agents.lock().get(server)?.vhbas.get(&adapter).cloned()
+    }
+
+    /// The vHBAs that report a LUN with the same designator and size, each with its server.
+    pub fn vhbas_with(&self, lun: &Lun) -> Vec<(Name, AdapterId)> {
+        let is_same = |other: &Lun| other.identity == lun.identity && other.octets == lun.octets;
+        let mut found = Vec::new();
+        for (server, agent) in self.agents.lock().iter() {
+            let vhbas = agent.vhbas.iter().filter(|(_, report)| report.luns.iter().any(is_same));
+            found.extend(vhbas.map(|(&adapter, _)| (server.clone(), adapter)));
+        }
+        found
+    }
+
+    /// What carries this vNIC's frames, as the server's agent said.
+    pub fn carrier(&self, server: &Name, adapter: AdapterId) -> Option<Carrier> {
+        self.agents.lock().get(server)?.carriers.get(&adapter).cloned()
+    }
+
+    /// Returns the number of the new session, and what wakes its stream.
+    pub(super) fn attach(&self, server: &Name, outgoing: Option<Outgoing>) -> (u64, Arc<Notify>) {
+        let mut agents = self.agents.lock();
+        let (session, wake) = (self.sessions.fetch_add(1, Ordering::Relaxed), Arc::new(Notify::new()));
+        wake.notify_one();
+        agents.insert(server.clone(), Attached { session, wake: wake.clone(), outgoing, ..Attached::default() });
+        (session, wake)
+    }
+
+    /// Does nothing if a newer session has taken the place of this one.
+    pub(super) fn detach(&self, server: &Name, session: u64) {
+        let mut agents = self.agents.lock();
+        if agents.get(server).is_some_and(|agent| agent.session == session) {
+            agents.remove(server);
+        }
+    }
+
+    pub(super) fn on_paths(&self, server: &Name, session: u64, report: &PathReport) {
+        let followed = (Revision(report.followed_revision), Epoch(report.followed_epoch));
+        self.update(server, session, |agent| (agent.followed, agent.paths) = (followed, server_paths(report)));
+    }
+
+    /// Each report is complete: a device that it does not name is not there.
+    pub(super) fn on_devices(&self, server: &Name, session: u64, report: DeviceReport) {
+        self.update(server, session, |agent| {
+            (agent.devices, agent.vhbas, agent.carriers) = Default::default();
+            agent.applications = report.applications;
+            if !report.defined.is_empty() {
+                agent.offer.applications = read_defined(&report.defined);
+            }
+            agent.offer.own_devices = report.own_devices.iter().filter_map(|name| name.parse().ok()).collect();
+            agent.prepared = report.prepared;
+            agent.ca_progress = report.ca_progress;
+            agent.rail_mbps = report.rail_mbps.filter(|it| *it > 0);
+            agent.problems = match report.problems.is_empty() {
+                true => report.rails.into_iter().map(|text| problem(Reason::Unknown, text)).collect(),
+                false => report.problems,
+            };
+            agent.qos = report.qos.unwrap_or_default();
+            for Device { adapter, problem: text, luns, vhba, carrier, reason } in report.devices {
+                agent.carriers.extend(carrier.map(|it| (AdapterId(adapter), it)));
+                let state = match reason_of(reason, &text) {
+                    Reason::Unspecified => DeviceState::Up,
+                    reason => DeviceState::Failed(problem(reason, text)),
+                };
+                agent.devices.insert(AdapterId(adapter), state);
+                agent.vhbas.extend(vhba.map(|path| (AdapterId(adapter), VhbaReport { luns, path })));
+            }
+        });
+    }
+
+    /// A session that was replaced changes nothing: its last reports may arrive after the first of the new one.
+    fn update(&self, server: &Name, session: u64, change: impl FnOnce(&mut Attached)) {
+        if let Some(agent) = self.agents.lock().get_mut(server).filter(|agent| agent.session == session) {
+            change(agent);
+        }
+    }
+}
+
+fn read_defined(defined: &[DefinedApplication]) -> BTreeMap<Name, Defined> {
+    let read = |DefinedApplication { name, exclusive, defect, uid, boots }: &DefinedApplication| {
+        let defect = (!defect.is_empty()).then(|| defect.replace(char::is_control, "?"));
+        Some((name.parse().ok()?, Defined { is_exclusive: *exclusive, defect, uid: *uid, boots: *boots }))
+    };
+    defined.iter().filter_map(read).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_device_is_what_its_agent_said_last() {
+        let (hub, server) = (AgentHub::default(), Name::new("s1").unwrap());
+        let device = |adapter| hub.device(&server, AdapterId(adapter));
+        let say = |session, said: &[(u32, &str)]| {
+            let devices = said.iter().map(|&(adapter, it)| Device { adapter, problem: it.into(), ..Device::default() });
+            hub.on_devices(&server, session, DeviceReport { devices: devices.collect(), ..DeviceReport::default() });
+        };
+        assert_eq!(device(1), DeviceState::Unattached);
+        let (session, _) = hub.attach(&server, None);
+        assert_eq!(device(1), DeviceState::Unheard);
+        say(session, &[(1, ""), (2, "the name is taken")]);
+        assert_eq!(
+            (device(1), device(2)),
+            (DeviceState::Up, DeviceState::Failed(problem(Reason::Unknown, "the name is taken")))
+        );
+        say(session, &[(2, "")]);
+        assert_eq!((device(1), device(2)), (DeviceState::Unheard, DeviceState::Up));
+        let (newer, _) = hub.attach(&server, None);
+        say(session, &[(1, "")]);
+        assert_eq!(device(1), DeviceState::Unheard, "a session that was replaced says nothing any more");
+        hub.detach(&server, session);
+        assert_eq!(device(1), DeviceState::Unheard, "its end changes nothing");
+        hub.detach(&server, newer);
+        assert_eq!(device(1), DeviceState::Unattached);
+    }
+}

@@ -1,0 +1,84 @@
+//! The commands that examine this machine: `check-config`, `doctor` and `support-bundle`.
+
+mod bundle;
+mod cluster;
+mod doctor;
+mod findings;
+mod machine;
+mod production;
+mod redundancy;
+
+use std::path::{Path, PathBuf};
+use std::process::ExitCode;
+
+use clap::Subcommand;
+use serde_json::json;
+use twinrail_cli::{Format, Options, say};
+use twinrail_common::config;
+use twinrail_common::process::version;
+use twinrail_raft_store::state::Vocabulary;
+
+use self::machine::Configs;
+
+#[derive(Subcommand)]
+pub enum Diagnose {
+    /// Report all mistakes in the configuration file of a director or server.
+    ///
+    /// The exit status is 1 if there are any. The file may be for another machine.
+    CheckConfig {
+        /// Configuration file to check.
+        file: PathBuf,
+    },
+    /// Check that this machine can run a director or an agent.
+    ///
+    /// The checks cover the kernel, permissions, ports, MTUs, the clock and NetworkManager. Run this as root; it is safe
+    /// while Twinrail runs. The exit status is 1 if a check reports an error.
+    Doctor {
+        /// Also check the items of the production checklist. On a director, this includes the whole cluster's redundancy.
+        #[arg(long)]
+        production: bool,
+        #[command(flatten)]
+        configs: Configs,
+    },
+    /// Write this machine's logs and settings, and the cluster's status, to one archive.
+    ///
+    /// The archive contains names, addresses and the audit trail, but no keys, tokens or CHAP secrets. Run this as root
+    /// on a director, and on each affected server.
+    SupportBundle {
+        /// Archive to create [default: twinrail-support-HOST-TIME.tar.gz]
+        file: Option<PathBuf>,
+        #[command(flatten)]
+        configs: Configs,
+    },
+}
+
+impl Diagnose {
+    pub fn run(self, options: &Options) -> std::io::Result<ExitCode> {
+        let (is_good, json, text) = match self {
+            Self::CheckConfig { file } => check_config(&file)?,
+            Self::Doctor { production, configs } => {
+                let mut findings = doctor::examine(&configs);
+                if production {
+                    production::examine(&configs, &mut findings);
+                }
+                (!findings.has_errors(), json!(findings), findings.render())
+            }
+            Self::SupportBundle { file, configs } => {
+                let file = bundle::write(file, &configs, options)?.display().to_string();
+                (true, json!({ "file": file }), file)
+            }
+        };
+        say(if options.format() == Format::Json { format!("{json:#}") } else { text });
+        Ok(if is_good { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+    }
+}
+
+/// Older directors read `version`, `level` and `problems` before they restart into this program.
+fn check_config(file: &Path) -> std::io::Result<(bool, serde_json::Value, String)> {
+    let (role, problems) = config::review(&config::read(file).map_err(std::io::Error::other)?);
+    let json = json!({ "version": version(), "level": Vocabulary::NEWEST.0, "role": role, "problems": problems });
+    let lines: Vec<String> = problems.iter().map(|it| format!("{}: {it}", file.display())).collect();
+    let text =
+        if lines.is_empty() { format!("{} is a valid {role} configuration", file.display()) } else { lines.join("\n") };
+    Ok((problems.is_empty(), json, text))
+}

@@ -1,0 +1,313 @@
+//! Parses the command line, and runs a daemon, a client command or the CNI plugin. The commands that set up or examine
+//! the local machine are here too, because they need both the daemons and the client.
+
+mod arguments;
+mod boot;
+mod cni;
+mod diagnose;
+mod join;
+mod server_status;
+
+use std::path::{Path, PathBuf};
+use std::process::ExitCode;
+
+use clap::FromArgMatches;
+use clap::error::{ContextKind, ContextValue};
+use futures::future::LocalBoxFuture;
+use rustix::mm::{MlockAllFlags, mlockall};
+use rustix::process::{Resource, Rlimit, configure_io_flusher_behavior, getrlimit, setrlimit};
+use twinrail_agent as agent;
+use twinrail_agent::status::StatusError;
+use twinrail_cli as cli;
+use twinrail_common::config::{self, DirectorConfig, ServerConfig};
+use twinrail_common::process::{set_version, systemd, version};
+use twinrail_common::telemetry;
+use twinrail_datapath::{KernelError, Priority, Role, remove_remnants};
+use twinrail_director::{self as director, Consent};
+use twinrail_raft_store::store::disk::damage_behind_panic;
+
+use self::arguments::{Arguments, Command, DirectorArguments, DirectorVerb, ServerArguments, ServerVerb, program};
+
+/// Runs the command line of this process.
+pub fn run(version: &'static str) -> ExitCode {
+    set_version(version);
+    if cni::is_requested() {
+        return cni::run();
+    }
+    let parsed = program().try_get_matches().and_then(|matches| Arguments::from_arg_matches(&matches));
+    let Arguments { options, command } = parsed.unwrap_or_else(|error| with_reason(error).exit());
+    match command {
+        Command::Director(DirectorArguments { config: Some(config), .. }) => exit_code(run_director(&config)),
+        Command::Server(ServerArguments { config: Some(config), .. }) => exit_code(run_server(&config, agent::run)),
+        Command::Diagnose(command) => command.run(&options).unwrap_or_else(|error| exit_code(Err(error.into()))),
+        Command::Boot(step) => exit_code(run_boot_step(step)),
+        Command::ManPages { directory } => exit_code(write_man_pages(&directory)),
+        Command::Director(DirectorArguments { command: Some(DirectorVerb::Init(arguments)), .. }) => {
+            exit_code(get_keys(&options, join::init_director(arguments)))
+        }
+        Command::Director(DirectorArguments { command: Some(DirectorVerb::Join(arguments)), .. }) => {
+            exit_code(get_keys(&options, join::join_director(arguments)))
+        }
+        Command::Director(DirectorArguments { command: Some(DirectorVerb::CreateCa { config }), .. }) => {
+            exit_code(get_keys(&options, join::create_ca(config)))
+        }
+        Command::Director(DirectorArguments { command: Some(DirectorVerb::GuardPorts { directory }), .. }) => {
+            exit_code(director::guard_ports(&directory).map_err(Into::into))
+        }
+        Command::Server(ServerArguments { command: Some(ServerVerb::Join(arguments)), .. }) => {
+            exit_code(get_keys(&options, join::join_server(arguments)))
+        }
+        Command::Director(DirectorArguments { command: Some(DirectorVerb::Client(command)), .. }) => {
+            run_client(options, cli::Request::Director(command))
+        }
+        Command::Server(ServerArguments { command: Some(ServerVerb::Leave { config }), .. }) => {
+            exit_code(leave(&options, config))
+        }
+        Command::Server(ServerArguments { command: Some(ServerVerb::Status), .. }) => {
+            ask_agent(server_status::show_status(&options))
+        }
+        Command::Server(ServerArguments { command: Some(ServerVerb::Wait(wait)), .. }) => {
+            ask_agent(server_status::wait_until_ready(&options, wait))
+        }
+        Command::Server(ServerArguments { command: Some(ServerVerb::HoldDisks), .. }) => {
+            exit_code(run_server(Path::new("/dev/stdin"), agent::run_device_daemon))
+        }
+        Command::Server(ServerArguments { command: Some(ServerVerb::Client(command)), .. }) => {
+            run_client(options, cli::Request::Server(command))
+        }
+        Command::Client(cli::Client::Cluster(cli::ClusterCommand::Recover { config, yes, confirm_off })) => {
+            exit_code(on_this_machine(&options, &config, |config| {
+                director::recover(config, consent(&options, yes), confirm_off)
+            }))
+        }
+        Command::Client(cli::Client::Cluster(cli::ClusterCommand::Backup { file, config, ca })) => {
+            exit_code(on_this_machine(&options, &config, |config| {
+                director::back_up(config, &file, ca_file(ca), options.dry_run())
+            }))
+        }
+        Command::Client(cli::Client::Cluster(cli::ClusterCommand::Restore { file, config, ca, yes, confirm_off })) => {
+            exit_code(on_this_machine(&options, &config, |config| {
+                director::restore(config, &file, ca_file(ca), consent(&options, yes), confirm_off)
+            }))
+        }
+        Command::Client(command) => run_client(options, cli::Request::Client(command)),
+        Command::Director(_) | Command::Server(_) => unreachable!("clap requires --config or a subcommand"),
+    }
+}
+
+/// The client options are described once, in twinrail(1).
+fn write_man_pages(directory: &Path) -> anyhow::Result<()> {
+    let mut root = program().disable_help_subcommand(true).mut_args(|it| it.global(false));
+    root.build();
+    let mut commands = vec![root];
+    while let Some(command) = commands.pop() {
+        commands.extend(command.get_subcommands().filter(|it| !it.is_hide_set()).cloned());
+        let page = clap_mangen::Man::new(command.mut_args(|it| it.hide_short_help(false)));
+        page.source(format!("Twinrail {}", version())).generate_to(directory)?;
+    }
+    Ok(())
+}
+
+fn ca_file(cli::CaFile { passphrase_file, ca_file }: cli::CaFile) -> director::CaFile {
+    director::CaFile { passphrase_file, ca_file }
+}
+
+fn consent(options: &cli::Options, yes: bool) -> Consent {
+    match (options.dry_run(), yes) {
+        (true, _) => Consent::DryRun,
+        (false, true) => Consent::Given,
+        (false, false) => Consent::Ask,
+    }
+}
+
+/// Adds a hint to clap's "unexpected argument" error for a misplaced `--if-match`.
+fn with_reason(mut error: clap::Error) -> clap::Error {
+    if let Some(ContextValue::String(flag)) = error.get(ContextKind::InvalidArg)
+        && flag == "--if-match"
+    {
+        let reason = "--if-match must follow a subcommand that changes an existing resource";
+        error.insert(ContextKind::Suggested, ContextValue::StyledStrs(vec![reason.into()]));
+    }
+    error
+}
+
+fn exit_code(done: anyhow::Result<()>) -> ExitCode {
+    match done {
+        Ok(()) => ExitCode::SUCCESS,
+        Err(error) => {
+            eprintln!("twinrail: {}", telemetry::error_text(&*error));
+            ExitCode::FAILURE
+        }
+    }
+}
+
+fn run_client(options: cli::Options, request: cli::Request) -> ExitCode {
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
+    match runtime {
+        Ok(runtime) => runtime.block_on(cli::run(options, request, program())),
+        Err(error) => exit_code(Err(error.into())),
+    }
+}
+
+/// A server that is not ready in time gives exit code 3, like a change that has not taken effect in time.
+fn ask_agent(command: impl Future<Output = Result<(), StatusError>>) -> ExitCode {
+    match tokio::runtime::Builder::new_current_thread().enable_all().build().map(|it| it.block_on(command)) {
+        Ok(Err(error @ StatusError::NotReady { .. })) => {
+            eprintln!("twinrail: {error}");
+            ExitCode::from(3)
+        }
+        Ok(done) => exit_code(done.map_err(Into::into)),
+        Err(error) => exit_code(Err(error.into())),
+    }
+}
+
+fn run_director(path: &Path) -> anyhow::Result<()> {
+    say_damage();
+    let config = config::load_director(path)?;
+    runtime()?.block_on(async {
+        let _telemetry = telemetry::start(&config.telemetry, "twinrail-director", config.name.as_str())?;
+        Ok(director::run(config).await?)
+    })
+}
+
+/// Runs a backup or recovery command for the local director and prints its report.
+fn on_this_machine<'a, E>(
+    options: &cli::Options,
+    path: &Path,
+    work: impl FnOnce(DirectorConfig) -> LocalBoxFuture<'a, Result<director::Report, E>>,
+) -> anyhow::Result<()>
+where
+    E: std::error::Error + Send + Sync + 'static,
+{
+    say_damage();
+    let config = config::load_director(path)?;
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    let report = runtime.block_on(work(config))?;
+    let to_stderr = report.to_stderr;
+    let output = match options.format() {
+        cli::Format::Table => report.text,
+        cli::Format::Json => format!("{:#}", report.into_json()),
+    };
+    if to_stderr {
+        eprintln!("{output}");
+    } else {
+        println!("{output}");
+    }
+    Ok(())
+}
+
+fn get_keys(
+    options: &cli::Options,
+    work: LocalBoxFuture<'static, Result<String, join::JoinError>>,
+) -> anyhow::Result<()> {
+    anyhow::ensure!(
+        !options.dry_run(),
+        "this command does not support --dry-run: it writes keys, and a token works only once"
+    );
+    let done = tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(work)?;
+    match options.format() {
+        cli::Format::Table => println!("{done}"),
+        cli::Format::Json => println!("{:#}", serde_json::json!({ "done": done })),
+    }
+    Ok(())
+}
+
+fn run_boot_step(step: boot::Step) -> anyhow::Result<()> {
+    tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(boot::run(step))
+}
+
+/// Runs the agent or the device daemon.
+fn run_server(
+    path: &Path,
+    run: fn(ServerConfig, String) -> LocalBoxFuture<'static, Result<(), agent::AgentError>>,
+) -> anyhow::Result<()> {
+    let text = config::read(path)?;
+    let config = config::parse_server(path, &text)?;
+    if systemd::serves_root_disk() {
+        // Pages that were swapped out to the root disk could never be read back.
+        mlockall(MlockAllFlags::CURRENT | MlockAllFlags::FUTURE | MlockAllFlags::ONFAULT)?;
+    }
+    // Set before the runtime starts, so that its threads inherit the flag.
+    let flushes = configure_io_flusher_behavior(true);
+    runtime()?.block_on(async {
+        let _telemetry = telemetry::start(&config.telemetry, "twinrail-server", config.name.as_str())?;
+        if let Err(error) = flushes
+            && config.vhba.has_block_devices()
+        {
+            tracing::warn!(
+                %error,
+                "cannot mark this process as an I/O flusher, so writes to vHBA block devices may hang when \
+                 memory is low; run the agent with CAP_SYS_RESOURCE on Linux 5.6 or later"
+            );
+        }
+        Ok(run(config, text).await?)
+    })
+}
+
+/// Removes the local devices without contacting the cluster.
+fn leave(options: &cli::Options, config: Option<PathBuf>) -> anyhow::Result<()> {
+    anyhow::ensure!(
+        !options.dry_run(),
+        "`server leave` does not support --dry-run; it removes the `twr_*` network interfaces and stops the \
+         device daemon (twinrail-disks)"
+    );
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    let is_named = config.is_some();
+    let file = config.or(Some(PathBuf::from(config::SERVER_FILE)).filter(|it| it.exists()));
+    let unstopped = match file.map(|it| config::load(&it)) {
+        Some(Ok(config)) => runtime.block_on(agent::stop_applications(&config))?,
+        // A mistake in the file must not keep a shutdown from flushing the disks.
+        Some(Err(error)) if !is_named => vec![format!("cannot stop the profiles' services: {error}")],
+        Some(Err(error)) => return Err(error.into()),
+        None => Vec::new(),
+    };
+    let held = runtime.block_on(agent::stop_device_daemons())?;
+    let vhbas = held.vhbas;
+    let for_people = options.format() == cli::Format::Table;
+    match vhbas {
+        1 if for_people => println!("the disks of 1 vHBA were removed from this machine"),
+        2.. if for_people => println!("the disks of {vhbas} vHBAs were removed from this machine"),
+        _ => {}
+    }
+    match remove_remnants(Role::Server).map(|it| it + held.vnics as usize) {
+        Ok(vnics) if !for_people => {
+            println!("{:#}", serde_json::json!({ "removedVnics": vnics, "removedVhbas": vhbas }))
+        }
+        Ok(1) => println!("1 vNIC was removed from this machine"),
+        Ok(vnics) => println!("{vnics} vNICs were removed from this machine"),
+        Err(error @ KernelError::Claimed(_)) => anyhow::bail!("{error}; stop it first"),
+        Err(error) => return Err(error.into()),
+    }
+    let unflushed = held.unflushed.join("; ");
+    anyhow::ensure!(unflushed.is_empty(), "cannot flush {unflushed}. Data that was not yet written is lost");
+    anyhow::ensure!(unstopped.is_empty(), "{}", unstopped.join("; "));
+    Ok(())
+}
+
+/// sled panics on some corrupt files. This hook replaces the core dump with an error that explains how to recover.
+fn say_damage() {
+    let usual = std::panic::take_hook();
+    std::panic::set_hook(Box::new(move |panic| match damage_behind_panic() {
+        Some(damage) => {
+            exit_code(Err(damage.into()));
+            std::process::exit(1);
+        }
+        None => usual(panic),
+    }));
+}
+
+/// A director needs a connection per vHBA and rail, and an agent a socket per LUN, which can exceed the usual 1,024.
+fn raise_descriptor_limit() {
+    let limit = getrlimit(Resource::Nofile);
+    let raised = Rlimit { current: limit.maximum, ..limit };
+    if let Err(error) = setrlimit(Resource::Nofile, raised) {
+        tracing::warn!(%error, ?limit, "cannot raise the open file limit");
+    }
+}
+
+/// The runtime of directors and agents. Its priority is raised so that other load does not delay failover or leases.
+fn runtime() -> std::io::Result<tokio::runtime::Runtime> {
+    Priority::Deciding.take();
+    raise_descriptor_limit();
+    tokio::runtime::Builder::new_multi_thread().enable_all().build()
+}
