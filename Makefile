@@ -80,7 +80,7 @@ bench-deps:
 	@chaos-tests/scripts/deps bench
 
 release: | packages
-	@cargo build --release --locked -p twinrail -p twinrail-chaos-tests
+	@cargo build --release --locked -p twinrail -p twinrail-lab -p twinrail-chaos-tests
 	@chaos-tests/scripts/symbols target/release/twinrail
 
 deb-packages:
@@ -95,7 +95,7 @@ SEEDS ?= 1000
 
 # Does not require root.
 sim sim-bugs:
-	@cargo build --release --locked -p twinrail -p twinrail-chaos-tests -p twinrail-sim --bin sim
+	@cargo build --release --locked -p twinrail -p twinrail-lab -p twinrail-chaos-tests -p twinrail-sim --bin sim
 	@target/release/sim $(if $(filter sim-bugs,$@),--bugs --seeds 200,$(if $(SEED),--seed $(SEED),--seeds $(SEEDS)))
 
 # Requires gcc: each simulation is a process with a preloaded library that derives all randomness from the seed.
@@ -106,7 +106,7 @@ sim-full sim-full-bugs:
 
 # Does not require root.
 model model-rules:
-	@cargo build --release --locked -p twinrail -p twinrail-chaos-tests -p twinrail-sim --bin model
+	@cargo build --release --locked -p twinrail -p twinrail-lab -p twinrail-chaos-tests -p twinrail-sim --bin model
 	@target/release/model $(if $(filter model-rules,$@),$(if $(RULE),--without $(RULE),--rules),$(if $(MODEL),--only $(MODEL)))
 
 CHECK_SEEDS = 1,2,3,4
@@ -132,7 +132,7 @@ SERVERS ?= 100
 HELLO ?= 100
 
 scale: | packages
-	@cargo build --release --locked -p twinrail -p twinrail-chaos-tests -p twinrail-crowd
+	@cargo build --release --locked -p twinrail -p twinrail-lab -p twinrail-chaos-tests -p twinrail-crowd
 	@target/release/crowd --servers $(SERVERS) --hello-interval-ms $(HELLO)
 
 bench bench-api bench-lan bench-failover bench-vhba: bench-deps
@@ -159,5 +159,5 @@ bench-qos: release
 	@target/release/lab bench qos $(if $(SCENE),--scene $(SCENE))
 
 bench-web: web-packages
-	@cargo build --release --locked -p twinrail -p twinrail-chaos-tests -p twinrail-crowd
+	@cargo build --release --locked -p twinrail -p twinrail-lab -p twinrail-chaos-tests -p twinrail-crowd
 	@target/release/crowd --web --servers 500 --hello-interval-ms 750

@@ -30,15 +30,20 @@ const OURS: &[(&str, &[&str])] = &[
     ("director", &["proto", "failover", "raft-store", "datapath", "storage", "security", "control", "common"]),
     ("program", &["proto", "raft-store", "datapath", "storage", "security", "common", "cli", "agent", "director"]),
     ("twinrail", &["program"]),
-    ("chaos-tests", &["proto", "datapath", "datapath-sys", "storage", "security"]),
-    ("sim", &["proto", "failover", "control", "raft-store", "datapath", "chaos-tests"]),
-    ("sim-full", &["proto", "failover", "raft-store", "datapath", "common", "director", "chaos-tests"]),
-    ("crowd", &["proto", "datapath", "storage", "common", "agent", "chaos-tests"]),
+    ("harness", &["proto"]),
+    ("lab", &["proto", "datapath", "datapath-sys", "storage", "security"]),
+    ("chaos-tests", &["proto", "datapath", "datapath-sys", "storage", "security", "harness", "lab"]),
+    ("sim", &["proto", "failover", "control", "raft-store", "datapath", "harness"]),
+    (
+        "sim-full",
+        &["proto", "failover", "raft-store", "datapath", "common", "director", "harness", "lab", "chaos-tests"],
+    ),
+    ("crowd", &["proto", "datapath", "storage", "common", "agent", "lab", "chaos-tests"]),
 ];
 
 /// Third-party crates, and the only workspace crates that may import them. The test tools are gRPC clients.
 const OTHERS: [(&str, &[&str]); 6] = [
-    ("tonic", &["proto", "common", "cli", "agent", "director", "program", "chaos-tests", "sim-full", "crowd"]),
+    ("tonic", &["proto", "common", "cli", "agent", "director", "program", "lab", "chaos-tests", "sim-full", "crowd"]),
     ("openraft", &["director", "raft-store"]),
     ("sled", &["raft-store"]),
     ("libc", &["datapath-sys"]),

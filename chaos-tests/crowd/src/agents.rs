@@ -10,14 +10,14 @@ use anyhow::{Context, Result, bail};
 use clap::Args;
 use serde::Deserialize;
 use twinrail_agent as agent;
-use twinrail_chaos_tests::lab::security::certify_server;
 use twinrail_common::config::ServerConfig;
 use twinrail_common::telemetry;
 use twinrail_datapath::edge::memory::MemoryEdges;
+use twinrail_lab::measure::usage::raise_descriptor_limit;
+use twinrail_lab::security::certify_server;
 use twinrail_proto::domain::Rail;
 
 use crate::network;
-use twinrail_chaos_tests::measure::usage::raise_descriptor_limit;
 
 #[derive(Debug, Args)]
 pub struct AgentsOptions {

@@ -9,11 +9,10 @@ use anyhow::{Context, Result};
 use clap::Args;
 use twinrail_chaos_tests::target::Target;
 use twinrail_datapath::Nanos;
+use twinrail_lab::measure::usage::raise_descriptor_limit;
 use twinrail_proto::domain::Wwn;
 use twinrail_storage::san::file::{DiskConfig, FileSan, FileSanConfig};
 use twinrail_storage::san::{Character, Identity, San, Session, SessionEnd};
-
-use twinrail_chaos_tests::measure::usage::raise_descriptor_limit;
 
 pub const TARGET: &str = "iqn.2026-11.example.twinrail:crowd";
 const BYTES: u64 = 1 << 20;

@@ -4,9 +4,9 @@ use std::process::ExitCode;
 
 use anyhow::{Context, Result};
 use clap::{Parser, Subcommand};
-use twinrail_chaos_tests::lab::remnants;
 use twinrail_crowd::trial::{self, Size};
 use twinrail_crowd::{agents, array, web};
+use twinrail_lab::remnants;
 
 #[derive(Parser)]
 #[command(about = "Measure a director failover in a lab with many servers")]

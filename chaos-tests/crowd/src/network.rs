@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use std::net::Ipv4Addr;
 
 use anyhow::{Context, Result};
-use twinrail_chaos_tests::lab::{Lab, Segment};
+use twinrail_lab::{Lab, Segment};
 use twinrail_proto::domain::Rail;
 
 /// The machine that has all servers.

@@ -8,14 +8,14 @@ use std::time::{Duration, Instant, SystemTime};
 use anyhow::{Context, Result, ensure};
 use clap::Args;
 use comfy_table::{Table, presets};
-use twinrail_chaos_tests::lab::layout::ARRAY_NAME;
-use twinrail_chaos_tests::lab::{Lab, Layout, Process, config};
+use twinrail_lab::layout::ARRAY_NAME;
+use twinrail_lab::measure::usage::Usage;
+use twinrail_lab::{Lab, Layout, Process, config};
 use twinrail_proto::grpc::v1;
 
 use crate::clients::{self, Adapter};
 use crate::network::MACHINE;
 use crate::{agents, array, check, network, web};
-use twinrail_chaos_tests::measure::usage::Usage;
 
 /// The adapters of each server: what a blade had with the systems that Twinrail is like.
 pub const VNICS: usize = 14;
@@ -281,7 +281,7 @@ impl Trial<'_> {
 }
 
 fn listen() -> String {
-    format!("{}:3260", twinrail_chaos_tests::lab::layout::ARRAY)
+    format!("{}:3260", twinrail_lab::layout::ARRAY)
 }
 
 fn running(lab: &Lab) -> impl Iterator<Item = String> {
@@ -289,7 +289,7 @@ fn running(lab: &Lab) -> impl Iterator<Item = String> {
     names.filter(|name| lab.machine(name).is_ok_and(|it| it.process.is_some()))
 }
 
-fn any_director(lab: &Lab) -> Result<twinrail_chaos_tests::lab::api::Api> {
+fn any_director(lab: &Lab) -> Result<twinrail_lab::api::Api> {
     lab.api(&running(lab).next().context("no director is running")?)
 }
 

@@ -3,8 +3,8 @@
 use std::path::Path;
 
 use anyhow::{Result, ensure};
-use twinrail_chaos_tests::lab::remnants;
 use twinrail_crowd::trial::{self, Size};
+use twinrail_lab::remnants;
 
 #[test]
 fn twenty_servers_keep_their_adapters_and_identities_when_a_director_is_lost() -> Result<()> {

@@ -1,11 +1,11 @@
 //! Deliberate bugs for this simulator. Each is a twin at an edge of the product, or a client that breaks the API's
 //! rules. The product does not contain them.
 
-use twinrail_chaos_tests::harness;
+use twinrail_harness as harness;
 
 use super::faults::Kind;
 
-twinrail_chaos_tests::named! { Bug "bug" {
+twinrail_harness::named! { Bug "bug" {
     AckBeforeFlush "acknowledge-before-flush" "a disk acknowledges a flush before it completes",
     Amnesia "amnesia" "a power cut silently erases the log and the vote",
     SnapshotForgetsAnswers "snapshot-without-request-ids" "snapshots omit the IDs of completed requests",

@@ -2,14 +2,14 @@
 
 use rand::Rng;
 use rand::rngs::SmallRng;
-use twinrail_chaos_tests::harness::{self, Argument, FaultKind, Named, Takes};
+use twinrail_harness::{self as harness, Argument, FaultKind, Named, Takes};
 
 pub type Fault = harness::Fault<Kind>;
 
 /// Machines that use the cluster: a director can be cut off from them, too.
 pub const USERS: [&str; 3] = ["api", "work", "servers"];
 
-twinrail_chaos_tests::named! { Kind "fault" {
+twinrail_harness::named! { Kind "fault" {
     Kill "kill" "a director's process is killed",
     Power "power" "a director loses power and its unflushed writes",
     PowerAll "power-all" "all directors lose power",

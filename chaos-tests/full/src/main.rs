@@ -4,7 +4,7 @@ use std::process::ExitCode;
 
 use anyhow::{Context, Result};
 use clap::Parser;
-use twinrail_chaos_tests::harness::Arguments;
+use twinrail_harness::Arguments;
 use twinrail_sim_full::process::{self, Worlds};
 
 #[derive(Parser)]

@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
 use tracing_subscriber::EnvFilter;
-use twinrail_chaos_tests::harness::{Named, Simulator, spread, write_schedule};
-use twinrail_chaos_tests::lab::preload;
+use twinrail_harness::{Named, Simulator, spread, write_schedule};
+use twinrail_lab::preload;
 
 use super::bugs::Bug;
 use super::run::{Figures, Options, Outcome};

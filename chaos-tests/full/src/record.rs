@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use twinrail_chaos_tests::harness::Finding;
-use twinrail_chaos_tests::nemesis::history::Operation;
+use twinrail_harness::Finding;
+use twinrail_harness::history::Operation;
 
 use super::clock::{self, MILLI, Nanos};
 use super::invariants::{

@@ -6,10 +6,10 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
 use serde::{Deserialize, Serialize};
-use twinrail_chaos_tests::harness;
 use twinrail_chaos_tests::nemesis::evidence::Evidence;
-use twinrail_chaos_tests::nemesis::history::Answer;
 use twinrail_chaos_tests::nemesis::invariants as nemesis;
+use twinrail_harness as harness;
+use twinrail_harness::history::Answer;
 
 use super::bugs::Bug;
 use super::clients::operator::Order;

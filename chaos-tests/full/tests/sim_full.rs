@@ -6,7 +6,7 @@ use std::process::{Command, Output};
 use std::time::Duration;
 
 use anyhow::{Context, Result};
-use twinrail_chaos_tests::harness::{Simulator, in_parallel, parse_schedule};
+use twinrail_harness::{Simulator, in_parallel, parse_schedule};
 use twinrail_sim_full::bugs::Bug;
 use twinrail_sim_full::process::Worlds;
 use twinrail_sim_full::run::{Options, Outcome};

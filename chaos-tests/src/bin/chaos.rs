@@ -4,9 +4,9 @@ use std::process::ExitCode;
 
 use anyhow::Result;
 use clap::Parser;
-use twinrail_chaos_tests::lab::remnants;
 use twinrail_chaos_tests::nemesis::options::{self, Options};
 use twinrail_chaos_tests::nemesis::run::{self, Outcome};
+use twinrail_lab::remnants;
 
 /// As shells tell the end by SIGINT.
 const INTERRUPTED: u8 = 130;

@@ -4,9 +4,9 @@ use std::process::ExitCode;
 
 use anyhow::Result;
 use clap::Parser;
-use twinrail_chaos_tests::consistency::check::{self, CheckOptions};
-use twinrail_chaos_tests::lab::array::{Make, Slowness};
-use twinrail_chaos_tests::lab::remnants;
+use twinrail_lab::array::{Make, Slowness};
+use twinrail_lab::consistency::check::{self, CheckOptions};
+use twinrail_lab::remnants;
 
 #[derive(Parser)]
 #[command(about = "Verify a vHBA's disk under load during takeovers. Fails if a read returns wrong data")]

@@ -4,11 +4,11 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::Result;
+use twinrail_lab::shell;
 
 use super::folder::Folder;
 use super::initramfs::with_busybox;
 use super::kernel::Kernel;
-use crate::lab::shell;
 
 /// The size of the LUN. The workload writes to its last MiB, behind the image.
 pub const SIZE: u64 = 17 << 20;

@@ -6,11 +6,11 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::{Context, Result};
+use twinrail_lab::shell;
 
 use super::archive::Archive;
 use super::folder::Folder;
 use super::kernel::Kernel;
-use crate::lab::shell;
 
 /// The rest is loaded from this machine's files.
 const MODULES: [&str; 5] = ["virtio_pci", "virtio_console", "9pnet_virtio", "9p", "overlay"];

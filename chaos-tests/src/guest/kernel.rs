@@ -5,9 +5,9 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
+use twinrail_lab::shell;
 
 use super::folder::Folder;
-use crate::lab::shell;
 
 /// Depends on the kernel of the day.
 const META_PACKAGE: &str = "linux-image-amd64";

@@ -9,13 +9,13 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, bail, ensure};
 use clap::Args;
 use serde_json::Value;
+use twinrail_lab::array::compile_shim;
+use twinrail_lab::preload::MADE_VARIABLE;
+use twinrail_lab::programs::TWINRAIL_VARIABLE;
+use twinrail_lab::setting::{EMULATED_VARIABLE, VERBS_VARIABLE};
+use twinrail_lab::shell;
 
 use super::{Guest, quoted_line};
-use crate::lab::array::compile_shim;
-use crate::lab::preload::MADE_VARIABLE;
-use crate::lab::programs::TWINRAIL_VARIABLE;
-use crate::lab::setting::{EMULATED_VARIABLE, VERBS_VARIABLE};
-use crate::lab::shell;
 
 /// One test program, and which of its tests.
 struct Trial {

@@ -3,18 +3,18 @@
 use std::collections::BTreeMap;
 
 use twinrail_datapath::FlightRecord;
+use twinrail_harness::history::Operation;
+use twinrail_lab::consistency::load::Tally;
+use twinrail_lab::measure::clock::Nanos;
+use twinrail_lab::measure::report::{ProbeEvent, TcpReport};
 
 use super::clients::spoof::Spoofed;
 use super::database::DatabaseSeen;
 use super::faults::Struck;
-use super::history::Operation;
 use super::observation::Observed;
 use super::problems::Listing;
 use super::resources::Resources;
 use super::schedule::Step;
-use crate::consistency::load::Tally;
-use crate::measure::clock::Nanos;
-use crate::measure::report::{ProbeEvent, TcpReport};
 
 /// One step of the schedule as it was done.
 #[derive(Clone, Debug)]

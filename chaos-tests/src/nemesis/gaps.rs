@@ -1,7 +1,7 @@
 //! A client's waiting times, without the time in which the client itself was not scheduled. Pure.
 
-use crate::measure::clock::Nanos;
-use crate::measure::report::ProbeEvent;
+use twinrail_lab::measure::clock::Nanos;
+use twinrail_lab::measure::report::ProbeEvent;
 
 /// No answer came between these two.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -10,14 +10,13 @@ use std::time::Duration;
 use anyhow::{Context, Result, anyhow};
 use tonic::transport::Channel;
 use tonic::{Code, Request, Status};
+use twinrail_lab::Lab;
+use twinrail_lab::measure::clock::{self, Nanos};
 use twinrail_proto::grpc::v1;
 use twinrail_proto::grpc::v1::cluster_service_client::ClusterServiceClient;
 use twinrail_proto::grpc::v1::event_service_client::EventServiceClient;
 use twinrail_proto::grpc::v1::profile_service_client::ProfileServiceClient;
 use twinrail_proto::grpc::v1::watch_response::Content;
-
-use crate::lab::Lab;
-use crate::measure::clock::{self, Nanos};
 
 const POLL: Duration = Duration::from_millis(100);
 /// Every so many polls the digest of the state is asked for as well.

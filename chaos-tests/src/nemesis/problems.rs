@@ -6,11 +6,10 @@ use std::time::Duration;
 
 use anyhow::{Result, anyhow};
 use tonic::transport::Channel;
+use twinrail_lab::Lab;
+use twinrail_lab::measure::clock::{self, Nanos};
 use twinrail_proto::grpc::v1::problem_service_client::ProblemServiceClient;
 use twinrail_proto::grpc::v1::{ListProblemsRequest, ProblemList};
-
-use crate::lab::Lab;
-use crate::measure::clock::{self, Nanos};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 const TIMEOUT: Duration = Duration::from_secs(2);

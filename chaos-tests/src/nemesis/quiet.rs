@@ -3,14 +3,14 @@
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
+use twinrail_lab::measure::clock::{self, Nanos};
+use twinrail_lab::storage::VHBA;
+use twinrail_lab::traffic::passes_full_size;
+use twinrail_lab::{Namespace, interrupt, setting, shell};
 
 use super::evidence::DeviceSeen;
 use super::stage::Stage;
 use super::world::World;
-use crate::lab::storage::VHBA;
-use crate::lab::traffic::passes_full_size;
-use crate::lab::{Namespace, interrupt, setting, shell};
-use crate::measure::clock::{self, Nanos};
 
 /// From the end of the healing on. Fences wait for a slow array, and a director that was away for long catches up.
 pub const SERVES_WITHIN: Duration = Duration::from_secs(20);

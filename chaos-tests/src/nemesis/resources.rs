@@ -5,10 +5,9 @@ use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 
 use anyhow::Result;
-
-use crate::lab::Lab;
-use crate::measure::clock::{self, Nanos};
-use crate::measure::usage::Usage;
+use twinrail_lab::Lab;
+use twinrail_lab::measure::clock::{self, Nanos};
+use twinrail_lab::measure::usage::Usage;
 
 /// The name of each resource, and the growth that counts as noise.
 pub const KINDS: [(&str, f64); 4] = [("memory (MB)", 4.0), ("descriptors", 8.0), ("threads", 4.0), ("disk (MB)", 4.0)];

@@ -4,6 +4,8 @@ use std::io::Write as _;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
+use twinrail_lab::measure::clock::{self, milliseconds};
+use twinrail_lab::{interrupt, setting};
 
 use super::database::Database;
 use super::evidence::{Evidence, Round};
@@ -17,8 +19,6 @@ use super::stage::{Stage, layout};
 use super::workload::Workload;
 use super::world::wait;
 use super::{report, resources};
-use crate::lab::{interrupt, setting};
-use crate::measure::clock::{self, milliseconds};
 
 /// Clients are left alone for so long after everything serves again.
 const QUIET: Duration = Duration::from_millis(500);

@@ -15,9 +15,9 @@ use anyhow::{Context, Result, bail, ensure};
 use rand::rngs::SmallRng;
 use rand::seq::{IndexedRandom, SliceRandom};
 use rand::{Rng, SeedableRng};
+use twinrail_harness::{self as harness, Named};
 
 use super::faults::{self, Fault};
-use crate::harness::{self, Named};
 
 /// Clients are left alone for so long before a step, in ms.
 const REST_MS: std::ops::Range<u64> = 300..1_200;
@@ -28,7 +28,7 @@ const LONGEST: Duration = Duration::from_secs(600);
 /// Decimal digits of a draw are enough for every choice that a fault makes.
 const DRAWS: u64 = 1_000_000;
 
-crate::named! { Target "target" {
+twinrail_harness::named! { Target "target" {
     Leader "leader" "the leader",
     Home "home" "the home of a random adapter",
     Follower "follower" "a follower",

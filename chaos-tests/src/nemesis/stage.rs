@@ -5,6 +5,15 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
+use twinrail_lab::array::Slowness;
+use twinrail_lab::card::Watched;
+use twinrail_lab::cluster::ClusterView;
+use twinrail_lab::consistency::running::RunningLoad;
+use twinrail_lab::layout::{IPOIB_MTU, LAN_HOST_NAME, RailFamily};
+use twinrail_lab::measure::clock::{self, Nanos};
+use twinrail_lab::scenario::{DEVICES, Scenario, eventually};
+use twinrail_lab::storage::{PROFILE, VHBA, add_array};
+use twinrail_lab::{Lab, Layout, sick};
 use twinrail_proto::domain::DirectorRole;
 
 use super::clients::api::ApiClients;
@@ -17,15 +26,6 @@ use super::options::{Length, Plan};
 use super::quiet::{self, Service};
 use super::workload::Workload;
 use super::world::{SMALL_DISK, SPARE_SERVER, World};
-use crate::consistency::running::RunningLoad;
-use crate::lab::array::Slowness;
-use crate::lab::card::Watched;
-use crate::lab::cluster::ClusterView;
-use crate::lab::layout::{IPOIB_MTU, LAN_HOST_NAME, RailFamily};
-use crate::lab::scenario::{DEVICES, Scenario, eventually};
-use crate::lab::storage::{PROFILE, VHBA, add_array};
-use crate::lab::{Lab, Layout, sick};
-use crate::measure::clock::{self, Nanos};
 
 /// Profiles with network cards are on these, the one with the disk on the last.
 const CARD_SERVERS: [&str; 2] = ["s1", "s2"];
@@ -154,7 +154,7 @@ impl Workload for Stage {
 
 struct Parts {
     sick: BTreeMap<String, sick::SickMachine>,
-    array: crate::lab::array::Array,
+    array: twinrail_lab::array::Array,
     watched: Vec<Watched>,
     blocks: RunningLoad,
     api: ApiClients,

@@ -1,13 +1,13 @@
 //! What a run needs from the clients and observers in its lab.
 
 use anyhow::Result;
+use twinrail_lab::measure::clock::Nanos;
 
 use super::evidence::Evidence;
 use super::faults::Struck;
 use super::quiet::Service;
 use super::schedule::Step;
 use super::world::{World, wait};
-use crate::measure::clock::Nanos;
 
 pub trait Workload {
     fn world(&mut self) -> &mut World;

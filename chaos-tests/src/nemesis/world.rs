@@ -8,14 +8,14 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use tokio::sync::RwLock;
+use twinrail_lab::array::Array;
+use twinrail_lab::interrupt;
+use twinrail_lab::scenario::eventually;
+use twinrail_lab::sick::SickMachine;
+use twinrail_lab::storage::VHBA;
+use twinrail_lab::{Cli, Lab};
 
 use super::schedule::{Step, Target, pick};
-use crate::lab::array::Array;
-use crate::lab::interrupt;
-use crate::lab::scenario::eventually;
-use crate::lab::sick::SickMachine;
-use crate::lab::storage::VHBA;
-use crate::lab::{Cli, Lab};
 
 /// The director whose data folder is a small disk of its own, and its size: several times what it needs.
 pub const SMALL_DISK: (&str, u64) = ("d3", 512 << 20);

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
+use twinrail_lab::measure::clock;
 use twinrail_proto::domain::Wwn;
 use twinrail_storage::san::iscsi::login::Text;
 use twinrail_storage::san::iscsi::pdu::{FromInitiator, FromTarget, LoginRequest, LoginResponse, Stage};
@@ -10,7 +11,6 @@ use twinrail_storage::san::{Identity, Report, Session, SessionEnd, SessionId};
 
 use super::Target;
 use super::connection::{LONGEST_SEGMENT, Wire};
-use crate::measure::clock;
 
 /// What the target takes unasked (FirstBurstLength) and in one sequence (MaxBurstLength), in bytes.
 const FIRST_BURST: u32 = 64 << 10;

@@ -5,6 +5,7 @@ use std::os::fd::BorrowedFd;
 
 use anyhow::{Result, bail, ensure};
 use bytes::Bytes;
+use twinrail_lab::measure::clock;
 use twinrail_storage::san::iscsi::pdu::{
     DataIn, DataOut, FromTarget, NO_TAG, ReadyToTransfer, Residual, ScsiCommand, ScsiResponse, Serial,
     TaskManagementRequest, TaskManagementResponse,
@@ -17,7 +18,6 @@ use twinrail_storage::scsi::{
 
 use super::connection::Wire;
 use super::login::Agreement;
-use crate::measure::clock;
 
 /// The largest transfer that one command may have, in bytes: as much as is kept of it here.
 const LARGEST_TRANSFER: u32 = 64 << 20;

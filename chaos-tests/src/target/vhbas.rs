@@ -6,6 +6,10 @@ use std::os::fd::BorrowedFd;
 use anyhow::{Context, Result};
 use twinrail_datapath::Nanos;
 use twinrail_datapath::auth::{Keyring, RailKey};
+use twinrail_lab::Lab;
+use twinrail_lab::config::CLUSTER;
+use twinrail_lab::layout::MachineKind;
+use twinrail_lab::storage::Vhba;
 use twinrail_proto::domain::{AdapterId, DirectorId, Epoch, Name, Rail, RailAddresses, Wwn};
 use twinrail_proto::rail::command::COMMAND_PORT;
 use twinrail_proto::rail::{ClusterTag, Incarnation};
@@ -15,11 +19,6 @@ use twinrail_storage::commands::rdma::DataPorts;
 use twinrail_storage::commands::tcp::{AgentAddresses, TcpInitiator};
 use twinrail_storage::san::{Character, Identity, NotTaken, Refused, Report, San, Session, SessionEnd, Tag};
 use twinrail_storage::scsi::{Command, TaskFunction, TaskManagement};
-
-use crate::lab::Lab;
-use crate::lab::config::CLUSTER;
-use crate::lab::layout::MachineKind;
-use crate::lab::storage::Vhba;
 
 /// Its sessions must be opened in the server's namespace.
 pub struct Vhbas {

@@ -6,10 +6,10 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use twinrail_chaos_tests::lab::api::Api;
-use twinrail_chaos_tests::lab::cluster::ELECTS_WITHIN;
-use twinrail_chaos_tests::lab::scenario::wait_until;
-use twinrail_chaos_tests::lab::{Lab, Layout, setting};
+use twinrail_lab::api::Api;
+use twinrail_lab::cluster::ELECTS_WITHIN;
+use twinrail_lab::scenario::wait_until;
+use twinrail_lab::{Lab, Layout, setting};
 use twinrail_proto::grpc::v1;
 use twinrail_proto::grpc::v1::server_service_client::ServerServiceClient;
 

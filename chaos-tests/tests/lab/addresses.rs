@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use twinrail_chaos_tests::lab::layout::{LAN_HOST, LAN_HOST_NAME, LAN_HOST_V6};
-use twinrail_chaos_tests::lab::scenario::wait_until;
-use twinrail_chaos_tests::lab::{Cli, Lab, Layout};
+use twinrail_lab::layout::{LAN_HOST, LAN_HOST_NAME, LAN_HOST_V6};
+use twinrail_lab::scenario::wait_until;
+use twinrail_lab::{Cli, Lab, Layout};
 
 use super::harness::for_sites_in;
 

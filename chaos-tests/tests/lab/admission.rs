@@ -1,9 +1,9 @@
 //! Admission of guarantees, with the speeds that the machines detect: a veth reports 10 Gb/s.
 
 use anyhow::{Result, ensure};
-use twinrail_chaos_tests::lab::cluster::APPEARS_WITHIN;
-use twinrail_chaos_tests::lab::scenario::wait_until;
-use twinrail_chaos_tests::lab::{Lab, Layout};
+use twinrail_lab::cluster::APPEARS_WITHIN;
+use twinrail_lab::scenario::wait_until;
+use twinrail_lab::{Lab, Layout};
 
 use crate::harness::in_lab;
 

@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use serde_json::Value;
-use twinrail_chaos_tests::lab::layout::LAN_HOST;
-use twinrail_chaos_tests::lab::scenario::{flowed_on, wait_until};
-use twinrail_chaos_tests::lab::{Lab, Layout};
+use twinrail_lab::layout::LAN_HOST;
+use twinrail_lab::scenario::{flowed_on, wait_until};
+use twinrail_lab::{Lab, Layout};
 
 use crate::harness::{with_cards, with_traffic};
 use crate::steps::card_is_back;

@@ -5,10 +5,10 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use serde_json::Value;
-use twinrail_chaos_tests::lab::layout::{LAN_HOST, LAN_HOST_NAME};
-use twinrail_chaos_tests::lab::scenario::wait_until;
-use twinrail_chaos_tests::lab::web::Site;
-use twinrail_chaos_tests::lab::{Cli, Lab};
+use twinrail_lab::layout::{LAN_HOST, LAN_HOST_NAME};
+use twinrail_lab::scenario::wait_until;
+use twinrail_lab::web::Site;
+use twinrail_lab::{Cli, Lab};
 
 use super::harness::for_sites;
 

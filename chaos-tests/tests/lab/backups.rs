@@ -6,9 +6,9 @@ use std::path::Path;
 
 use anyhow::{Result, ensure};
 use serde_json::Value;
-use twinrail_chaos_tests::lab::Layout;
-use twinrail_chaos_tests::lab::cluster::ELECTS_WITHIN;
-use twinrail_chaos_tests::lab::scenario::{deploy_lines, eventually};
+use twinrail_lab::Layout;
+use twinrail_lab::cluster::ELECTS_WITHIN;
+use twinrail_lab::scenario::{deploy_lines, eventually};
 
 use crate::harness::with_traffic;
 use crate::steps::{lose_store, replace, same_vnics_in_later_epochs, says};

@@ -5,7 +5,7 @@ use std::net::{Ipv4Addr, TcpStream, UdpSocket};
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
-use twinrail_chaos_tests::lab::{Lab, Layout};
+use twinrail_lab::{Lab, Layout};
 use twinrail_proto::domain::Rail;
 
 use crate::harness::{in_lab, with_cards, with_traffic};

@@ -1,7 +1,7 @@
 //! A configuration exported from a used cluster and applied to a new cluster is complete there, with every MAC and WWN.
 
 use anyhow::{Context, Result, ensure};
-use twinrail_chaos_tests::lab::{Cli, Lab, Layout, remnants};
+use twinrail_lab::{Cli, Lab, Layout, remnants};
 
 use crate::harness::in_lab;
 

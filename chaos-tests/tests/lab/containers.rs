@@ -7,9 +7,9 @@ use std::time::Duration;
 
 use anyhow::{Result, ensure};
 use serde_json::{Value, json};
-use twinrail_chaos_tests::lab::layout::{LAN_HOST, LAN_HOST_V6};
-use twinrail_chaos_tests::lab::scenario::{network_lines, wait_until};
-use twinrail_chaos_tests::lab::{Lab, Layout, Namespace, shell};
+use twinrail_lab::layout::{LAN_HOST, LAN_HOST_V6};
+use twinrail_lab::scenario::{network_lines, wait_until};
+use twinrail_lab::{Lab, Layout, Namespace, shell};
 
 use crate::harness::in_lab;
 

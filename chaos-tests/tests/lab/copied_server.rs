@@ -6,9 +6,9 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use serde_json::Value;
-use twinrail_chaos_tests::lab::cluster::APPEARS_WITHIN;
-use twinrail_chaos_tests::lab::scenario::wait_until;
-use twinrail_chaos_tests::lab::{Lab, Layout, shell};
+use twinrail_lab::cluster::APPEARS_WITHIN;
+use twinrail_lab::scenario::wait_until;
+use twinrail_lab::{Lab, Layout, shell};
 
 use crate::harness::with_cards;
 use crate::steps::{says, says_in_one_line};

@@ -8,9 +8,9 @@ use anyhow::{Context, Result, ensure};
 use tonic_health::pb::HealthCheckRequest;
 use tonic_health::pb::health_check_response::ServingStatus;
 use tonic_health::pb::health_client::HealthClient;
-use twinrail_chaos_tests::lab::scenario::{AFTERMATH, eventually, flowed_on, wait_until};
-use twinrail_chaos_tests::lab::{Lab, Layout};
-use twinrail_chaos_tests::measure::clock;
+use twinrail_lab::measure::clock;
+use twinrail_lab::scenario::{AFTERMATH, eventually, flowed_on, wait_until};
+use twinrail_lab::{Lab, Layout};
 
 use crate::harness::with_traffic;
 

@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use serde_json::Value;
-use twinrail_chaos_tests::lab::scenario::{RETURNS_WITHIN, wait_until};
-use twinrail_chaos_tests::lab::{Lab, Layout};
+use twinrail_lab::scenario::{RETURNS_WITHIN, wait_until};
+use twinrail_lab::{Lab, Layout};
 
 use crate::harness::with_traffic;
 use crate::steps::{director_in, everything_is_there, replace, same_state, write_pools};

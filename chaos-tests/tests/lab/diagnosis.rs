@@ -3,8 +3,8 @@
 use std::process::Command;
 
 use anyhow::{Result, ensure};
-use twinrail_chaos_tests::lab::scenario::network_lines;
-use twinrail_chaos_tests::lab::{Layout, shell};
+use twinrail_lab::scenario::network_lines;
+use twinrail_lab::{Layout, shell};
 use twinrail_proto::domain::DirectorRole;
 
 use crate::harness::in_lab;

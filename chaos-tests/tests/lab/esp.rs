@@ -3,13 +3,13 @@
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use twinrail_chaos_tests::lab::flow::Flow;
-use twinrail_chaos_tests::lab::layout::RailFamily;
-use twinrail_chaos_tests::lab::links::Direction;
-use twinrail_chaos_tests::lab::scenario::{Scenario, deploy_lines, wait_until};
-use twinrail_chaos_tests::lab::traffic::{iperf, ping};
-use twinrail_chaos_tests::lab::{Lab, Layout};
-use twinrail_chaos_tests::measure::clock;
+use twinrail_lab::flow::Flow;
+use twinrail_lab::layout::RailFamily;
+use twinrail_lab::links::Direction;
+use twinrail_lab::measure::clock;
+use twinrail_lab::scenario::{Scenario, deploy_lines, wait_until};
+use twinrail_lab::traffic::{iperf, ping};
+use twinrail_lab::{Lab, Layout};
 use twinrail_proto::domain::{DirectorRole, Rail};
 
 use crate::harness::{with_cards, with_traffic};

@@ -4,14 +4,14 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use twinrail_chaos_tests::lab::card::Card;
-use twinrail_chaos_tests::lab::cluster::{APPEARS_WITHIN, Vnic};
-use twinrail_chaos_tests::lab::layout::{ECHO_PORT, LAN_HOST};
-use twinrail_chaos_tests::lab::probes::RunningProber;
-use twinrail_chaos_tests::lab::scenario::{AFTERMATH, eventually};
-use twinrail_chaos_tests::lab::{Lab, Layout};
-use twinrail_chaos_tests::measure::clock::{self, Nanos};
 use twinrail_datapath::Recorded;
+use twinrail_lab::card::Card;
+use twinrail_lab::cluster::{APPEARS_WITHIN, Vnic};
+use twinrail_lab::layout::{ECHO_PORT, LAN_HOST};
+use twinrail_lab::measure::clock::{self, Nanos};
+use twinrail_lab::probes::RunningProber;
+use twinrail_lab::scenario::{AFTERMATH, eventually};
+use twinrail_lab::{Lab, Layout};
 use twinrail_proto::domain::{AdapterId, Epoch};
 
 use crate::harness::with_cards;

@@ -4,9 +4,9 @@
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
-use twinrail_chaos_tests::lab::layout::LAN_HOST_NAME;
-use twinrail_chaos_tests::lab::scenario::wait_until;
-use twinrail_chaos_tests::lab::{Lab, Layout};
+use twinrail_lab::layout::LAN_HOST_NAME;
+use twinrail_lab::scenario::wait_until;
+use twinrail_lab::{Lab, Layout};
 
 use crate::harness::with_cards;
 

@@ -2,11 +2,11 @@
 //! keeps the logs when the test fails.
 
 use anyhow::Result;
-use twinrail_chaos_tests::lab::array::Array;
-use twinrail_chaos_tests::lab::card::Card;
-use twinrail_chaos_tests::lab::scenario::{Scenario, network_lines};
-use twinrail_chaos_tests::lab::storage::{self, Storage};
-use twinrail_chaos_tests::lab::{Cli, Lab, Layout, remnants, web};
+use twinrail_lab::array::Array;
+use twinrail_lab::card::Card;
+use twinrail_lab::scenario::{Scenario, network_lines};
+use twinrail_lab::storage::{self, Storage};
+use twinrail_lab::{Cli, Lab, Layout, remnants, web};
 
 /// Nothing runs on directors and servers yet.
 pub fn in_lab(layout: Layout, test: impl FnOnce(&mut Lab) -> Result<()>) -> Result<()> {

@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use anyhow::{Result, ensure};
 use tonic::{Code, Status};
-use twinrail_chaos_tests::lab::peer::{nbd, qemu_io};
-use twinrail_chaos_tests::lab::scenario::wait_until;
-use twinrail_chaos_tests::lab::storage::VHBA;
-use twinrail_chaos_tests::lab::{Lab, Layout};
+use twinrail_lab::peer::{nbd, qemu_io};
+use twinrail_lab::scenario::wait_until;
+use twinrail_lab::storage::VHBA;
+use twinrail_lab::{Lab, Layout};
 use twinrail_proto::grpc::v1::traffic_service_client::TrafficServiceClient;
 use twinrail_proto::grpc::v1::{GetHistoryRequest, History, HistorySpan};
 

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use anyhow::{Result, bail, ensure};
-use twinrail_chaos_tests::lab::{Cli, Layout};
+use twinrail_lab::{Cli, Layout};
 
 use crate::harness::with_cards;
 use crate::steps::device_is_up;

@@ -4,10 +4,10 @@
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use twinrail_chaos_tests::lab::Layout;
-use twinrail_chaos_tests::lab::config::API_PORT;
-use twinrail_chaos_tests::lab::layout::RailFamily;
-use twinrail_chaos_tests::lab::scenario::{Scenario, flowed_on, wait_until};
+use twinrail_lab::Layout;
+use twinrail_lab::config::API_PORT;
+use twinrail_lab::layout::RailFamily;
+use twinrail_lab::scenario::{Scenario, flowed_on, wait_until};
 use twinrail_proto::domain::Rail;
 
 use crate::harness::with_traffic;

@@ -8,12 +8,12 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use anyhow::{Context, Result, ensure};
-use twinrail_chaos_tests::lab::array::{Array, Disk, Make, initiator};
-use twinrail_chaos_tests::lab::layout::ARRAY;
-use twinrail_chaos_tests::lab::setting::setting;
-use twinrail_chaos_tests::lab::storage::{PROFILE, SAN, VHBA, plan_disk, port};
-use twinrail_chaos_tests::lab::{Lab, Layout, preload};
 use twinrail_chaos_tests::target::{Target, Vhbas};
+use twinrail_lab::array::{Array, Disk, Make, initiator};
+use twinrail_lab::layout::ARRAY;
+use twinrail_lab::setting::setting;
+use twinrail_lab::storage::{PROFILE, SAN, VHBA, plan_disk, port};
+use twinrail_lab::{Lab, Layout, preload};
 use twinrail_proto::domain::Wwn;
 use twinrail_storage::san::file::{DiskConfig, FileSan, FileSanConfig};
 

@@ -6,8 +6,8 @@ use std::process::Command;
 use std::sync::{Mutex, PoisonError};
 
 use anyhow::{Context, Result, ensure};
-use twinrail_chaos_tests::lab::programs::{Programs, TWINRAIL_VARIABLE};
-use twinrail_chaos_tests::lab::shell;
+use twinrail_lab::programs::{Programs, TWINRAIL_VARIABLE};
+use twinrail_lab::shell;
 
 const PROGRAMS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../datapath/bpf");
 

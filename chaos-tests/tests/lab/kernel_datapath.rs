@@ -5,11 +5,11 @@ use std::time::Duration;
 
 use anyhow::{Result, ensure};
 use serde_json::Value;
-use twinrail_chaos_tests::lab::layout::LAN_HOST_NAME;
-use twinrail_chaos_tests::lab::scenario::{AFTERMATH, Scenario, flowed_on, wait_until};
-use twinrail_chaos_tests::lab::traffic::ping;
-use twinrail_chaos_tests::lab::{Lab, Layout, remnants};
-use twinrail_chaos_tests::measure::clock;
+use twinrail_lab::layout::LAN_HOST_NAME;
+use twinrail_lab::measure::clock;
+use twinrail_lab::scenario::{AFTERMATH, Scenario, flowed_on, wait_until};
+use twinrail_lab::traffic::ping;
+use twinrail_lab::{Lab, Layout, remnants};
 
 use crate::harness::{in_lab, with_cards, with_traffic};
 

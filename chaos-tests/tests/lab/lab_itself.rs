@@ -9,9 +9,10 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use rustix::process::{Pid, Signal, kill_process};
-use twinrail_chaos_tests::lab::remnants::{self, LabId};
-use twinrail_chaos_tests::lab::{Lab, Layout};
-use twinrail_chaos_tests::measure::clock;
+use twinrail_lab::measure::clock;
+use twinrail_lab::programs::Programs;
+use twinrail_lab::remnants::{self, LabId};
+use twinrail_lab::{Lab, Layout};
 use twinrail_proto::domain::Rail;
 
 const SECOND: Duration = Duration::from_secs(1);
@@ -131,7 +132,7 @@ fn a_lab_whose_janitor_died_too_is_removed_by_the_next() -> Result<()> {
 
 /// `lab up` as a process of its own, the name of its lab, and what it prints: without a reader it would end.
 fn start_owner() -> Result<(Child, LabId, impl Sized)> {
-    let mut owner = Command::new(env!("CARGO_BIN_EXE_lab")).arg("up").stdout(Stdio::piped()).spawn()?;
+    let mut owner = Command::new(Programs::find()?.lab()).arg("up").stdout(Stdio::piped()).spawn()?;
     let mut lines = BufReader::new(owner.stdout.take().context("no output")?).lines();
     let line = lines.next().context("`lab up` printed nothing")??;
     let id = LabId::parse(line.split_whitespace().nth(1).unwrap_or_default())?;
@@ -162,7 +163,7 @@ fn wait_until_gone(id: &LabId) -> Result<()> {
 /// Nothing is built, and nobody needs to be root.
 #[test]
 fn the_demo_says_what_it_is_when_asked() -> Result<()> {
-    let output = Command::new(env!("CARGO_BIN_EXE_demo")).arg("--help").output()?;
+    let output = Command::new(Programs::find()?.lab().with_file_name("demo")).arg("--help").output()?;
     let said = String::from_utf8(output.stdout)?;
     ensure!(output.status.success() && said.contains("Usage") && said.contains("STAY=1"), "{said}");
     Ok(())

@@ -4,13 +4,13 @@ use std::path::Path;
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
-use twinrail_chaos_tests::consistency::running::RunningLoad;
-use twinrail_chaos_tests::consistency::verdict::Verdict;
-use twinrail_chaos_tests::lab::Layout;
-use twinrail_chaos_tests::lab::array::{Access, Lio, Make, Slowness, address, set_address};
-use twinrail_chaos_tests::lab::scenario::wait_until;
-use twinrail_chaos_tests::lab::setting::load_rest;
-use twinrail_chaos_tests::lab::storage::{PROFILE, SAN, plan_disk, port};
+use twinrail_lab::Layout;
+use twinrail_lab::array::{Access, Lio, Make, Slowness, address, set_address};
+use twinrail_lab::consistency::running::RunningLoad;
+use twinrail_lab::consistency::verdict::Verdict;
+use twinrail_lab::scenario::wait_until;
+use twinrail_lab::setting::load_rest;
+use twinrail_lab::storage::{PROFILE, SAN, plan_disk, port};
 
 use crate::harness::in_lab;
 use crate::iscsi_test_cu::compare_at;

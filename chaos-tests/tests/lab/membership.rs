@@ -4,9 +4,9 @@
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
-use twinrail_chaos_tests::lab::cluster::ELECTS_WITHIN;
-use twinrail_chaos_tests::lab::scenario::wait_until;
-use twinrail_chaos_tests::lab::{Cli, Lab, Layout};
+use twinrail_lab::cluster::ELECTS_WITHIN;
+use twinrail_lab::scenario::wait_until;
+use twinrail_lab::{Cli, Lab, Layout};
 use twinrail_proto::domain::Rail;
 
 use crate::harness::{in_lab, with_cards, with_traffic};

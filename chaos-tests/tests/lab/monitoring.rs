@@ -11,9 +11,9 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use serde_json::Value;
-use twinrail_chaos_tests::lab::scenario::{DEVICES, eventually, network_lines, wait_until};
-use twinrail_chaos_tests::lab::{Layout, shell};
 use twinrail_chaos_tests::nemesis::clients::spoof::Spoofer;
+use twinrail_lab::scenario::{DEVICES, eventually, network_lines, wait_until};
+use twinrail_lab::{Layout, shell};
 use twinrail_proto::domain::MacAddress;
 use twinrail_proto::grpc::v1::Reason;
 

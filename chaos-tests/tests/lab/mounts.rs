@@ -7,10 +7,10 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use rustix::process::{Pid, Signal, kill_process};
-use twinrail_chaos_tests::lab::array::Array;
-use twinrail_chaos_tests::lab::scenario::wait_until;
-use twinrail_chaos_tests::lab::web::Site;
-use twinrail_chaos_tests::lab::{Cli, Layout, shell};
+use twinrail_lab::array::Array;
+use twinrail_lab::scenario::wait_until;
+use twinrail_lab::web::Site;
+use twinrail_lab::{Cli, Layout, shell};
 
 use super::harness::{for_sites, for_sites_in};
 

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use anyhow::{Result, ensure};
 use serde_json::Value;
-use twinrail_chaos_tests::lab::web::Site;
-use twinrail_chaos_tests::lab::{Cli, Lab, Layout};
+use twinrail_lab::web::Site;
+use twinrail_lab::{Cli, Lab, Layout};
 
 use super::applications::is_gone_from;
 use super::harness::{for_sites, for_sites_in};

@@ -6,10 +6,10 @@ use std::process::{Command, Stdio};
 
 use anyhow::{Context, Result, ensure};
 use rustix::process::{Pid, Signal, kill_process};
-use twinrail_chaos_tests::lab::remnants;
 use twinrail_chaos_tests::nemesis::invariants::{self, Verdict, honest_status};
 use twinrail_chaos_tests::nemesis::options::Options;
 use twinrail_chaos_tests::nemesis::run::run;
+use twinrail_lab::remnants;
 
 /// Short ones: with the lab, half a minute.
 const SCHEDULE: &str = "
@@ -167,6 +167,6 @@ fn what_there_is_is_listed() -> Result<()> {
 /// The time limits of `honest-status` do not hold on a machine that other labs overload. An unoptimised cluster still
 /// needs the longer timeouts.
 fn alone() -> Result<std::fs::File> {
-    twinrail_chaos_tests::lab::setting::share();
+    twinrail_lab::setting::share();
     remnants::turn()
 }

@@ -3,11 +3,11 @@
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
-use twinrail_chaos_tests::lab::peer::{nbd, qemu_io};
-use twinrail_chaos_tests::lab::scenario::{Scenario, wait_until};
-use twinrail_chaos_tests::lab::storage::VHBA;
-use twinrail_chaos_tests::lab::traffic::passes_full_size;
-use twinrail_chaos_tests::lab::{Cli, Layout};
+use twinrail_lab::peer::{nbd, qemu_io};
+use twinrail_lab::scenario::{Scenario, wait_until};
+use twinrail_lab::storage::VHBA;
+use twinrail_lab::traffic::passes_full_size;
+use twinrail_lab::{Cli, Layout};
 
 use crate::harness::{in_lab, with_cards, with_disk};
 

@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
-use twinrail_chaos_tests::lab::storage::{POOL_LINE, Vhba};
-use twinrail_chaos_tests::lab::{Lab, Layout, remnants};
+use twinrail_lab::storage::{POOL_LINE, Vhba};
+use twinrail_lab::{Lab, Layout, remnants};
 
 #[test]
 fn no_director_gets_more_vhbas_than_its_hba_allows() -> Result<()> {

@@ -6,10 +6,10 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 use serde_json::Value;
 use tonic::transport::Channel;
-use twinrail_chaos_tests::lab::cluster::{APPEARS_WITHIN, ELECTS_WITHIN};
-use twinrail_chaos_tests::lab::scenario::{AFTERMATH, RETURNS_WITHIN, flowed_on};
-use twinrail_chaos_tests::lab::{Layout, setting};
-use twinrail_chaos_tests::measure::clock;
+use twinrail_lab::cluster::{APPEARS_WITHIN, ELECTS_WITHIN};
+use twinrail_lab::measure::clock;
+use twinrail_lab::scenario::{AFTERMATH, RETURNS_WITHIN, flowed_on};
+use twinrail_lab::{Layout, setting};
 use twinrail_proto::grpc::v1;
 use twinrail_proto::grpc::v1::cluster_service_client::ClusterServiceClient;
 

@@ -7,9 +7,9 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use serde_json::Value;
-use twinrail_chaos_tests::lab::cluster::ELECTS_WITHIN;
-use twinrail_chaos_tests::lab::scenario::{RETURNS_WITHIN, wait_until};
-use twinrail_chaos_tests::lab::{Cli, Lab, Layout};
+use twinrail_lab::cluster::ELECTS_WITHIN;
+use twinrail_lab::scenario::{RETURNS_WITHIN, wait_until};
+use twinrail_lab::{Cli, Lab, Layout};
 use twinrail_proto::domain::Rail;
 use twinrail_proto::rail::{Header, Hello, Incarnation, Message, UDP_RAIL_PORT, parse};
 

@@ -4,9 +4,9 @@ use std::os::unix::fs::PermissionsExt;
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
-use twinrail_chaos_tests::lab::scenario::wait_until;
-use twinrail_chaos_tests::lab::web::Site;
-use twinrail_chaos_tests::lab::{Cli, Lab, Layout};
+use twinrail_lab::scenario::wait_until;
+use twinrail_lab::web::Site;
+use twinrail_lab::{Cli, Lab, Layout};
 
 use super::applications::is_gone_from;
 use super::harness::{for_sites, in_lab};
@@ -46,7 +46,7 @@ fn it_waits_for_a_quorum_and_returns_by_itself(lab: &mut Lab, site: &Site) -> Re
     lab.start("s1")?;
     wait_until(WITHIN, "the service and its address to go", || Ok(!listens(lab, "s1")? && !has_address(lab, site)?))?;
     ["d2", "d3"].iter().try_for_each(|director| lab.power_cut(director).map(drop))?;
-    std::thread::sleep(twinrail_chaos_tests::lab::setting::lease());
+    std::thread::sleep(twinrail_lab::setting::lease());
     lab.reconnect("s1")?;
     let on_server = lab.cli("s1")?;
     on_server

@@ -2,10 +2,10 @@
 //! profile's move to another server, seen from the LAN.
 
 use anyhow::{Result, ensure};
-use twinrail_chaos_tests::lab::planned::move_profile;
-use twinrail_chaos_tests::lab::probes::Window;
-use twinrail_chaos_tests::lab::scenario::flowed_on;
-use twinrail_chaos_tests::lab::{Layout, remnants};
+use twinrail_lab::planned::move_profile;
+use twinrail_lab::probes::Window;
+use twinrail_lab::scenario::flowed_on;
+use twinrail_lab::{Layout, remnants};
 
 use crate::harness::with_traffic;
 

@@ -2,9 +2,9 @@
 //! epochs. Also a leader whose process ends.
 
 use anyhow::{Context, Result, ensure};
-use twinrail_chaos_tests::lab::cluster::ELECTS_WITHIN;
-use twinrail_chaos_tests::lab::scenario::{Scenario, flowed_on, longest_gap_ms, wait_until};
-use twinrail_chaos_tests::lab::{Lab, Layout};
+use twinrail_lab::cluster::ELECTS_WITHIN;
+use twinrail_lab::scenario::{Scenario, flowed_on, longest_gap_ms, wait_until};
+use twinrail_lab::{Lab, Layout};
 
 use crate::harness::{in_lab, with_traffic};
 

@@ -1,10 +1,10 @@
 //! Changes that are unlikely to work are accepted with a warning, and directors list the ports that could be uplinks.
 
 use anyhow::{Result, ensure};
-use twinrail_chaos_tests::lab::layout::ARRAY;
-use twinrail_chaos_tests::lab::scenario::network_lines;
-use twinrail_chaos_tests::lab::storage::{PROFILE, TARGET, VHBA};
-use twinrail_chaos_tests::lab::{Cli, Lab, Layout, array::Array};
+use twinrail_lab::layout::ARRAY;
+use twinrail_lab::scenario::network_lines;
+use twinrail_lab::storage::{PROFILE, TARGET, VHBA};
+use twinrail_lab::{Cli, Lab, Layout, array::Array};
 use twinrail_proto::grpc::v1::ListDirectorPortsRequest;
 use twinrail_proto::grpc::v1::director_service_client::DirectorServiceClient;
 

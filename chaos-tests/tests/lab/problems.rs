@@ -4,8 +4,8 @@ use std::path::Path;
 
 use anyhow::{Context, Result, ensure};
 use serde_json::{Value, json};
-use twinrail_chaos_tests::lab::web::Site;
-use twinrail_chaos_tests::lab::{Cli, Layout};
+use twinrail_lab::web::Site;
+use twinrail_lab::{Cli, Layout};
 
 use super::harness::{for_sites_in, with_cards};
 use super::recovery::{WITHIN, monitored};

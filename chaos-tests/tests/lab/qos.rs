@@ -3,14 +3,14 @@
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
-use twinrail_chaos_tests::lab::array::Array;
-use twinrail_chaos_tests::lab::card::Card;
-use twinrail_chaos_tests::lab::flow::{Flow, GREEDY};
-use twinrail_chaos_tests::lab::links::Direction;
-use twinrail_chaos_tests::lab::meter::record;
-use twinrail_chaos_tests::lab::scenario::{network_lines, wait_until};
-use twinrail_chaos_tests::lab::storage::{PROFILE, SAN, TARGET, VHBA, storage_lines};
-use twinrail_chaos_tests::lab::{Cli, Lab, Layout, Segment};
+use twinrail_lab::array::Array;
+use twinrail_lab::card::Card;
+use twinrail_lab::flow::{Flow, GREEDY};
+use twinrail_lab::links::Direction;
+use twinrail_lab::meter::record;
+use twinrail_lab::scenario::{network_lines, wait_until};
+use twinrail_lab::storage::{PROFILE, SAN, TARGET, VHBA, storage_lines};
+use twinrail_lab::{Cli, Lab, Layout, Segment};
 use twinrail_proto::domain::DirectorRole;
 
 use crate::harness::in_lab;

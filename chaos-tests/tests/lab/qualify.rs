@@ -1,10 +1,10 @@
 //! `san qualify` on iSCSI. The Fibre Channel tests run it too.
 
 use anyhow::{Result, ensure};
-use twinrail_chaos_tests::lab::Layout;
-use twinrail_chaos_tests::lab::array::Slowness;
-use twinrail_chaos_tests::lab::peer::{nbd, qemu_io};
-use twinrail_chaos_tests::lab::storage::{SAN, Storage, VHBA};
+use twinrail_lab::Layout;
+use twinrail_lab::array::Slowness;
+use twinrail_lab::peer::{nbd, qemu_io};
+use twinrail_lab::storage::{SAN, Storage, VHBA};
 
 pub fn qualify(options: &str) -> String {
     format!("san qualify {SAN} --vhba {VHBA} --lun 1 {options}")

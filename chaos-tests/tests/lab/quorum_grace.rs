@@ -4,15 +4,15 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use serde_json::Value;
-use twinrail_chaos_tests::consistency::running::RunningLoad;
-use twinrail_chaos_tests::lab::layout::LAN_HOST_NAME;
-use twinrail_chaos_tests::lab::postgresql::{self, Connection};
-use twinrail_chaos_tests::lab::scenario::{RETURNS_WITHIN, Scenario, flowed_on, wait_until};
-use twinrail_chaos_tests::lab::setting::lease;
-use twinrail_chaos_tests::lab::storage::{PROFILE, VHBA, Vhba, add_array};
-use twinrail_chaos_tests::lab::web::Site;
-use twinrail_chaos_tests::lab::{Cli, Lab, Layout, remnants, sick};
-use twinrail_chaos_tests::measure::clock::{self, milliseconds};
+use twinrail_lab::consistency::running::RunningLoad;
+use twinrail_lab::layout::LAN_HOST_NAME;
+use twinrail_lab::measure::clock::{self, milliseconds};
+use twinrail_lab::postgresql::{self, Connection};
+use twinrail_lab::scenario::{RETURNS_WITHIN, Scenario, flowed_on, wait_until};
+use twinrail_lab::setting::lease;
+use twinrail_lab::storage::{PROFILE, VHBA, Vhba, add_array};
+use twinrail_lab::web::Site;
+use twinrail_lab::{Cli, Lab, Layout, remnants, sick};
 use twinrail_proto::domain::DirectorRole::Active;
 
 use crate::harness::{for_sites, for_sites_in, in_lab, with_cards};

@@ -4,8 +4,8 @@
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use twinrail_chaos_tests::lab::scenario::{flowed_on, wait_until};
-use twinrail_chaos_tests::lab::{Lab, Layout, Segment};
+use twinrail_lab::scenario::{flowed_on, wait_until};
+use twinrail_lab::{Lab, Layout, Segment};
 use twinrail_proto::domain::Rail;
 
 use crate::harness::with_traffic;

@@ -5,11 +5,11 @@ use std::time::Duration;
 
 use anyhow::{Result, ensure};
 use serde_json::Value;
-use twinrail_chaos_tests::lab::Layout;
-use twinrail_chaos_tests::lab::layout::LAN_HOST;
-use twinrail_chaos_tests::lab::peer::nbd;
-use twinrail_chaos_tests::lab::scenario::wait_until;
-use twinrail_chaos_tests::lab::storage::VHBA;
+use twinrail_lab::Layout;
+use twinrail_lab::layout::LAN_HOST;
+use twinrail_lab::peer::nbd;
+use twinrail_lab::scenario::wait_until;
+use twinrail_lab::storage::VHBA;
 
 use crate::harness::{with_cards, with_disk};
 

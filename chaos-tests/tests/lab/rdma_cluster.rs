@@ -5,11 +5,11 @@
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use twinrail_chaos_tests::lab::scenario::{Scenario, flowed_on};
-use twinrail_chaos_tests::lab::setting::setting;
-use twinrail_chaos_tests::lab::traffic::{iperf, ping};
-use twinrail_chaos_tests::lab::{Layout, Segment, rdma, remnants};
-use twinrail_chaos_tests::measure::clock;
+use twinrail_lab::measure::clock;
+use twinrail_lab::scenario::{Scenario, flowed_on};
+use twinrail_lab::setting::setting;
+use twinrail_lab::traffic::{iperf, ping};
+use twinrail_lab::{Layout, Segment, rdma, remnants};
 use twinrail_proto::domain::Rail;
 
 const CUT_FOR: Duration = Duration::from_secs(1);

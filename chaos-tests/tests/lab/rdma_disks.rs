@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use twinrail_chaos_tests::consistency::running::RunningLoad;
-use twinrail_chaos_tests::lab::scenario::{Scenario, wait_until};
-use twinrail_chaos_tests::lab::storage::{PROFILE, Storage, VHBA, add_array};
-use twinrail_chaos_tests::lab::{Cli, Lab, Layout, Segment, rdma, remnants};
+use twinrail_lab::consistency::running::RunningLoad;
+use twinrail_lab::scenario::{Scenario, wait_until};
+use twinrail_lab::storage::{PROFILE, Storage, VHBA, add_array};
+use twinrail_lab::{Cli, Lab, Layout, Segment, rdma, remnants};
 use twinrail_proto::domain::Rail;
 
 const WITHIN: Duration = Duration::from_secs(20);

@@ -5,9 +5,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
-use twinrail_chaos_tests::lab::cluster::ELECTS_WITHIN;
-use twinrail_chaos_tests::lab::scenario::{Scenario, eventually};
-use twinrail_chaos_tests::lab::{Cli, Lab, Layout, setting};
+use twinrail_lab::cluster::ELECTS_WITHIN;
+use twinrail_lab::scenario::{Scenario, eventually};
+use twinrail_lab::{Cli, Lab, Layout, setting};
 
 use crate::harness::with_traffic;
 use crate::steps::{all_vote, copy_store, replace, says, set_back};

@@ -6,9 +6,9 @@ use std::time::{Duration, Instant};
 use anyhow::{Result, ensure};
 use rustix::process::Signal;
 use serde_json::Value;
-use twinrail_chaos_tests::lab::layout::LAN_HOST_NAME;
-use twinrail_chaos_tests::lab::web::Site;
-use twinrail_chaos_tests::lab::{Cli, Lab, Layout};
+use twinrail_lab::layout::LAN_HOST_NAME;
+use twinrail_lab::web::Site;
+use twinrail_lab::{Cli, Lab, Layout};
 
 use super::harness::{for_sites, for_sites_in};
 

@@ -4,11 +4,11 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use serde_json::Value;
-use twinrail_chaos_tests::lab::cluster::APPEARS_WITHIN;
-use twinrail_chaos_tests::lab::peer::{nbd, qemu_io};
-use twinrail_chaos_tests::lab::scenario::{RETURNS_WITHIN, Scenario, eventually};
-use twinrail_chaos_tests::lab::storage::VHBA;
-use twinrail_chaos_tests::lab::{Cli, Layout};
+use twinrail_lab::cluster::APPEARS_WITHIN;
+use twinrail_lab::peer::{nbd, qemu_io};
+use twinrail_lab::scenario::{RETURNS_WITHIN, Scenario, eventually};
+use twinrail_lab::storage::VHBA;
+use twinrail_lab::{Cli, Layout};
 
 use crate::harness::{with_cards, with_disk, with_traffic};
 use crate::steps::{device_is_up, says};

@@ -1,10 +1,10 @@
 //! A director gets a new rail address: after an update of the cluster and a restart, all machines reach it there.
 
 use anyhow::{Context, Result};
-use twinrail_chaos_tests::lab::cluster::ELECTS_WITHIN;
-use twinrail_chaos_tests::lab::config::API_PORT;
-use twinrail_chaos_tests::lab::scenario::{RETURNS_WITHIN, wait_until};
-use twinrail_chaos_tests::lab::{Lab, Layout};
+use twinrail_lab::cluster::ELECTS_WITHIN;
+use twinrail_lab::config::API_PORT;
+use twinrail_lab::scenario::{RETURNS_WITHIN, wait_until};
+use twinrail_lab::{Lab, Layout};
 
 use crate::harness::with_traffic;
 use crate::steps::lose_store;

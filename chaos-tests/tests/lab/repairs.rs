@@ -5,10 +5,10 @@ use std::process::Command;
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
-use twinrail_chaos_tests::lab::layout::LAN_HOST;
-use twinrail_chaos_tests::lab::scenario::wait_until;
-use twinrail_chaos_tests::lab::web::Site;
-use twinrail_chaos_tests::lab::{Lab, shell};
+use twinrail_lab::layout::LAN_HOST;
+use twinrail_lab::scenario::wait_until;
+use twinrail_lab::web::Site;
+use twinrail_lab::{Lab, shell};
 
 use super::harness::for_sites_in;
 use super::recovery::{WITHIN, monitored, reports, runs_on, set_up_agent};

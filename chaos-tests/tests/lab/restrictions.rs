@@ -5,11 +5,11 @@ use std::time::Duration;
 
 use anyhow::{Result, ensure};
 use serde_json::Value;
-use twinrail_chaos_tests::lab::card::Card;
-use twinrail_chaos_tests::lab::counters::Counter;
-use twinrail_chaos_tests::lab::layout::{ECHO_PORT, IPERF_PORT, LAN_HOST, LAN_HOST_NAME};
-use twinrail_chaos_tests::lab::scenario::{AFTERMATH, Scenario, flowed_on, wait_until};
-use twinrail_chaos_tests::lab::{Cli, Lab, Layout, Process, remnants, storage, traffic};
+use twinrail_lab::card::Card;
+use twinrail_lab::counters::Counter;
+use twinrail_lab::layout::{ECHO_PORT, IPERF_PORT, LAN_HOST, LAN_HOST_NAME};
+use twinrail_lab::scenario::{AFTERMATH, Scenario, flowed_on, wait_until};
+use twinrail_lab::{Cli, Lab, Layout, Process, remnants, storage, traffic};
 
 use crate::harness::{in_lab, with_cards};
 

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
-use twinrail_chaos_tests::lab::Layout;
-use twinrail_chaos_tests::lab::scenario::{flowed_on, wait_until};
+use twinrail_lab::Layout;
+use twinrail_lab::scenario::{flowed_on, wait_until};
 use twinrail_proto::domain::DirectorRole::{Active, Spare, Witness};
 
 use crate::harness::with_traffic;

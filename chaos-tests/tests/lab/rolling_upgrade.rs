@@ -7,12 +7,12 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, anyhow, ensure};
 use serde_json::Value;
-use twinrail_chaos_tests::consistency::running::RunningLoad;
-use twinrail_chaos_tests::lab::programs::{build_release, copy_as_other_build};
-use twinrail_chaos_tests::lab::scenario::{RETURNS_WITHIN, Scenario, flowed_on, longest_gap_ms, wait_until};
-use twinrail_chaos_tests::lab::storage::{PROFILE, add_array};
-use twinrail_chaos_tests::lab::{Cli, Lab, Layout, remnants};
-use twinrail_chaos_tests::measure::clock;
+use twinrail_lab::consistency::running::RunningLoad;
+use twinrail_lab::measure::clock;
+use twinrail_lab::programs::{build_release, copy_as_other_build};
+use twinrail_lab::scenario::{RETURNS_WITHIN, Scenario, flowed_on, longest_gap_ms, wait_until};
+use twinrail_lab::storage::{PROFILE, add_array};
+use twinrail_lab::{Cli, Lab, Layout, remnants};
 
 use crate::upgrade::{replace, replace_director};
 

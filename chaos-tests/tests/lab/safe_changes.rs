@@ -6,11 +6,11 @@ use std::time::Duration;
 
 use anyhow::{Result, ensure};
 use serde_json::Value;
-use twinrail_chaos_tests::lab::cluster::ELECTS_WITHIN;
-use twinrail_chaos_tests::lab::peer::nbd;
-use twinrail_chaos_tests::lab::scenario::wait_until;
-use twinrail_chaos_tests::lab::storage::{SAN, VHBA};
-use twinrail_chaos_tests::lab::{Cli, Lab, Layout, Process, shell};
+use twinrail_lab::cluster::ELECTS_WITHIN;
+use twinrail_lab::peer::nbd;
+use twinrail_lab::scenario::wait_until;
+use twinrail_lab::storage::{SAN, VHBA};
+use twinrail_lab::{Cli, Lab, Layout, Process, shell};
 
 use crate::harness::{with_cards, with_disk};
 use crate::steps::{lose_store, says};

@@ -5,9 +5,9 @@ use std::process::Command;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use twinrail_chaos_tests::lab::array::{Array, Slowness, compile_shim};
-use twinrail_chaos_tests::lab::peer::SanPeer;
-use twinrail_chaos_tests::lab::{Lab, Layout, remnants, shell};
+use twinrail_lab::array::{Array, Slowness, compile_shim};
+use twinrail_lab::peer::SanPeer;
+use twinrail_lab::{Lab, Layout, remnants, shell};
 
 use crate::harness::in_lab;
 

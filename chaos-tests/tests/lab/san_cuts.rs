@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
-use twinrail_chaos_tests::lab::peer::{nbd, qemu_io};
-use twinrail_chaos_tests::lab::scenario::wait_until;
-use twinrail_chaos_tests::lab::storage::{SAN, Storage, VHBA};
-use twinrail_chaos_tests::lab::{Layout, Segment};
+use twinrail_lab::peer::{nbd, qemu_io};
+use twinrail_lab::scenario::wait_until;
+use twinrail_lab::storage::{SAN, Storage, VHBA};
+use twinrail_lab::{Layout, Segment};
 
 use crate::harness::with_disk;
 

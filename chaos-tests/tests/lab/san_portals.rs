@@ -1,10 +1,10 @@
 //! A vHBA survives the loss of one of its array's portals, and can use the initiator names that the array requires.
 
 use anyhow::{Result, ensure};
-use twinrail_chaos_tests::lab::Layout;
-use twinrail_chaos_tests::lab::array::Array;
-use twinrail_chaos_tests::lab::peer::{nbd, qemu_io};
-use twinrail_chaos_tests::lab::storage::{PROFILE, SAN, Storage, TARGET, VHBA};
+use twinrail_lab::Layout;
+use twinrail_lab::array::Array;
+use twinrail_lab::peer::{nbd, qemu_io};
+use twinrail_lab::storage::{PROFILE, SAN, Storage, TARGET, VHBA};
 
 use crate::harness::with_disk;
 

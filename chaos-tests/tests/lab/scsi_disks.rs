@@ -7,12 +7,12 @@ use std::process::Command;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use twinrail_chaos_tests::consistency::faults::{series, take_over};
-use twinrail_chaos_tests::lab::array::{Lio, address};
-use twinrail_chaos_tests::lab::fio::Fio;
-use twinrail_chaos_tests::lab::scenario::wait_until;
-use twinrail_chaos_tests::lab::storage::{SAN, VHBA, plan_disk, port};
-use twinrail_chaos_tests::lab::{Cli, Lab, Layout, shell};
+use twinrail_lab::array::{Lio, address};
+use twinrail_lab::consistency::faults::{series, take_over};
+use twinrail_lab::fio::Fio;
+use twinrail_lab::scenario::wait_until;
+use twinrail_lab::storage::{SAN, VHBA, plan_disk, port};
+use twinrail_lab::{Cli, Lab, Layout, shell};
 
 use crate::harness::in_lab;
 

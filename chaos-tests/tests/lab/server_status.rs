@@ -4,11 +4,11 @@ use std::time::Duration;
 
 use anyhow::{Result, ensure};
 use serde_json::Value;
-use twinrail_chaos_tests::lab::cluster::ELECTS_WITHIN;
-use twinrail_chaos_tests::lab::layout::LAN_HOST;
-use twinrail_chaos_tests::lab::scenario::{deploy_lines, network_lines, wait_until};
-use twinrail_chaos_tests::lab::storage::PROFILE;
-use twinrail_chaos_tests::lab::{Lab, Layout, Segment};
+use twinrail_lab::cluster::ELECTS_WITHIN;
+use twinrail_lab::layout::LAN_HOST;
+use twinrail_lab::scenario::{deploy_lines, network_lines, wait_until};
+use twinrail_lab::storage::PROFILE;
+use twinrail_lab::{Lab, Layout, Segment};
 use twinrail_proto::domain::Rail;
 
 use crate::harness::{in_lab, with_cards, with_disk};

@@ -4,9 +4,9 @@
 use std::time::Duration;
 
 use anyhow::{Result, bail, ensure};
-use twinrail_chaos_tests::lab::peer::{nbd, qemu_io};
-use twinrail_chaos_tests::lab::storage::{SAN, VHBA};
-use twinrail_chaos_tests::lab::{Cli, Layout, Namespace};
+use twinrail_lab::peer::{nbd, qemu_io};
+use twinrail_lab::storage::{SAN, VHBA};
+use twinrail_lab::{Cli, Layout, Namespace};
 
 use crate::harness::{with_cards, with_disk};
 use crate::steps::device_is_up;

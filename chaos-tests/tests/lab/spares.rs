@@ -4,9 +4,9 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
 use rustix::process::Signal;
-use twinrail_chaos_tests::lab::array::Array;
-use twinrail_chaos_tests::lab::web::Site;
-use twinrail_chaos_tests::lab::{Cli, Lab};
+use twinrail_lab::array::Array;
+use twinrail_lab::web::Site;
+use twinrail_lab::{Cli, Lab};
 
 use super::applications::is_gone_from;
 use super::harness::for_sites;

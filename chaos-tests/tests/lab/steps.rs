@@ -7,11 +7,11 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 use serde_json::Value;
 use tokio::task::JoinSet;
-use twinrail_chaos_tests::lab::card::Card;
-use twinrail_chaos_tests::lab::cluster::{ELECTS_WITHIN, Vnic};
-use twinrail_chaos_tests::lab::config::API_PORT;
-use twinrail_chaos_tests::lab::scenario::{RETURNS_WITHIN, wait_until};
-use twinrail_chaos_tests::lab::{Cli, Lab, shell};
+use twinrail_lab::card::Card;
+use twinrail_lab::cluster::{ELECTS_WITHIN, Vnic};
+use twinrail_lab::config::API_PORT;
+use twinrail_lab::scenario::{RETURNS_WITHIN, wait_until};
+use twinrail_lab::{Cli, Lab, shell};
 use twinrail_proto::domain::Rail;
 use twinrail_proto::grpc::v1;
 

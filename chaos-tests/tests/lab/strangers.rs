@@ -6,10 +6,10 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use serde_json::Value;
-use twinrail_chaos_tests::lab::cluster::Vnic;
-use twinrail_chaos_tests::lab::config::API_PORT;
-use twinrail_chaos_tests::lab::scenario::wait_until;
-use twinrail_chaos_tests::lab::{Cli, Lab, Layout};
+use twinrail_lab::cluster::Vnic;
+use twinrail_lab::config::API_PORT;
+use twinrail_lab::scenario::wait_until;
+use twinrail_lab::{Cli, Lab, Layout};
 use twinrail_proto::domain::Rail;
 
 use crate::harness::with_traffic;

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use serde_json::Value;
-use twinrail_chaos_tests::lab::cluster::APPEARS_WITHIN;
-use twinrail_chaos_tests::lab::{Lab, Layout};
+use twinrail_lab::cluster::APPEARS_WITHIN;
+use twinrail_lab::{Lab, Layout};
 
 use crate::harness::with_cards;
 

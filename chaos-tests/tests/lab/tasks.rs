@@ -2,8 +2,8 @@
 
 use anyhow::{Context, Result, ensure};
 use serde_json::{Value, json};
-use twinrail_chaos_tests::lab::Cli;
-use twinrail_chaos_tests::lab::web::Site;
+use twinrail_lab::Cli;
+use twinrail_lab::web::Site;
 
 use super::harness::for_sites;
 use super::problems::has;

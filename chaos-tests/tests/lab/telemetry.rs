@@ -9,8 +9,8 @@ use anyhow::{Context, Result, ensure};
 use opentelemetry_proto::tonic::collector::trace::v1::trace_service_server::{TraceService, TraceServiceServer};
 use opentelemetry_proto::tonic::collector::trace::v1::{ExportTraceServiceRequest, ExportTraceServiceResponse};
 use tonic::{Request, Response, Status};
-use twinrail_chaos_tests::lab::scenario::{Scenario, eventually, wait_until};
-use twinrail_chaos_tests::lab::{Lab, Layout, remnants};
+use twinrail_lab::scenario::{Scenario, eventually, wait_until};
+use twinrail_lab::{Lab, Layout, remnants};
 use twinrail_proto::domain::Rail;
 
 /// The receiver runs on this machine.

@@ -1,8 +1,8 @@
 //! A vNIC works for ordinary programs: an address by DHCP, ping, and TCP in both directions.
 
 use anyhow::Result;
-use twinrail_chaos_tests::lab::Layout;
-use twinrail_chaos_tests::lab::traffic::{iperf, ping};
+use twinrail_lab::Layout;
+use twinrail_lab::traffic::{iperf, ping};
 
 use crate::harness::with_cards;
 

@@ -3,10 +3,10 @@
 use std::path::PathBuf;
 
 use anyhow::{Result, ensure};
-use twinrail_chaos_tests::lab::programs::build_release;
-use twinrail_chaos_tests::lab::scenario::{RETURNS_WITHIN, Scenario, flowed_on, longest_gap_ms};
-use twinrail_chaos_tests::lab::{Lab, Layout, remnants};
-use twinrail_chaos_tests::measure::clock;
+use twinrail_lab::measure::clock;
+use twinrail_lab::programs::build_release;
+use twinrail_lab::scenario::{RETURNS_WITHIN, Scenario, flowed_on, longest_gap_ms};
+use twinrail_lab::{Lab, Layout, remnants};
 
 #[test]
 #[ignore = "it builds the first release: `make test-long` runs it"]

@@ -4,9 +4,9 @@
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use twinrail_chaos_tests::lab::scenario::{AFTERMATH, Scenario, flowed_on, wait_until};
-use twinrail_chaos_tests::lab::{Layout, Segment};
-use twinrail_chaos_tests::measure::clock;
+use twinrail_lab::measure::clock;
+use twinrail_lab::scenario::{AFTERMATH, Scenario, flowed_on, wait_until};
+use twinrail_lab::{Layout, Segment};
 
 use crate::harness::with_traffic;
 use crate::steps::director_in;

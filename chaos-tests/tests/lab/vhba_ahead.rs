@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
-use twinrail_chaos_tests::consistency::running::RunningLoad;
-use twinrail_chaos_tests::lab::scenario::wait_until;
-use twinrail_chaos_tests::lab::storage::{Storage, VHBA};
-use twinrail_chaos_tests::lab::{Lab, Layout, remnants};
+use twinrail_lab::consistency::running::RunningLoad;
+use twinrail_lab::scenario::wait_until;
+use twinrail_lab::storage::{Storage, VHBA};
+use twinrail_lab::{Lab, Layout, remnants};
 
 const WITHIN: Duration = Duration::from_secs(20);
 

@@ -3,14 +3,14 @@
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
-use twinrail_chaos_tests::consistency::load::{Load, Shared};
-use twinrail_chaos_tests::consistency::nbd::NbdDisk;
-use twinrail_chaos_tests::consistency::running::BLOCKS;
-use twinrail_chaos_tests::lab::files::FileWriter;
-use twinrail_chaos_tests::lab::peer::{nbd, qemu_io};
-use twinrail_chaos_tests::lab::scenario::wait_until;
-use twinrail_chaos_tests::lab::storage::{SAN, Storage, TARGET, VHBA};
-use twinrail_chaos_tests::lab::{Lab, Layout, remnants};
+use twinrail_lab::consistency::load::{Load, Shared};
+use twinrail_lab::consistency::nbd::NbdDisk;
+use twinrail_lab::consistency::running::BLOCKS;
+use twinrail_lab::files::FileWriter;
+use twinrail_lab::peer::{nbd, qemu_io};
+use twinrail_lab::scenario::wait_until;
+use twinrail_lab::storage::{SAN, Storage, TARGET, VHBA};
+use twinrail_lab::{Lab, Layout, remnants};
 use twinrail_proto::grpc::v1;
 use twinrail_proto::grpc::v1::san_service_client::SanServiceClient;
 

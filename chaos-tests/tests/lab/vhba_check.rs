@@ -2,10 +2,10 @@
 //! finds stale reads when directors do not fence.
 
 use anyhow::{Result, bail, ensure};
-use twinrail_chaos_tests::consistency::check::{CheckOptions, run};
-use twinrail_chaos_tests::lab::array::{Make, Slowness};
-use twinrail_chaos_tests::lab::remnants;
-use twinrail_chaos_tests::lab::setting::setting;
+use twinrail_lab::array::{Make, Slowness};
+use twinrail_lab::consistency::check::{CheckOptions, run};
+use twinrail_lab::remnants;
+use twinrail_lab::setting::setting;
 
 /// Each kind once; in the guest more of them, since nothing else tries RDMA so hard.
 const TAKEOVERS: usize = 6;

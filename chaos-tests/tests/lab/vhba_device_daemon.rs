@@ -5,14 +5,14 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use rustix::process::{Signal, kill_process};
-use twinrail_chaos_tests::lab::card::Watched;
-use twinrail_chaos_tests::lab::files::FileWriter;
-use twinrail_chaos_tests::lab::fio::Fio;
-use twinrail_chaos_tests::lab::layout::LAN_HOST;
-use twinrail_chaos_tests::lab::peer::{nbd, qemu_io};
-use twinrail_chaos_tests::lab::scenario::{deploy_lines, network_lines, wait_until};
-use twinrail_chaos_tests::lab::storage::{PROFILE, Storage, VHBA};
-use twinrail_chaos_tests::lab::{Lab, Layout, Process, remnants};
+use twinrail_lab::card::Watched;
+use twinrail_lab::files::FileWriter;
+use twinrail_lab::fio::Fio;
+use twinrail_lab::layout::LAN_HOST;
+use twinrail_lab::peer::{nbd, qemu_io};
+use twinrail_lab::scenario::{deploy_lines, network_lines, wait_until};
+use twinrail_lab::storage::{PROFILE, Storage, VHBA};
+use twinrail_lab::{Lab, Layout, Process, remnants};
 
 use crate::harness::{with_cards, with_disk};
 

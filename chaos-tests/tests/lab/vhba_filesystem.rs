@@ -7,11 +7,11 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use rustix::process::Pid;
-use twinrail_chaos_tests::consistency::faults::{series, take_over};
-use twinrail_chaos_tests::lab::array::Slowness;
-use twinrail_chaos_tests::lab::files::FileWriter;
-use twinrail_chaos_tests::lab::storage::Storage;
-use twinrail_chaos_tests::lab::{Layout, remnants, shell};
+use twinrail_lab::array::Slowness;
+use twinrail_lab::consistency::faults::{series, take_over};
+use twinrail_lab::files::FileWriter;
+use twinrail_lab::storage::Storage;
+use twinrail_lab::{Layout, remnants, shell};
 
 const TAKEOVERS: usize = 3;
 const MANY_TAKEOVERS: usize = 10;

@@ -3,11 +3,11 @@
 use std::time::UNIX_EPOCH;
 
 use anyhow::{Context, Result};
-use twinrail_chaos_tests::consistency::faults::{series, take_over};
-use twinrail_chaos_tests::lab::array::Slowness;
-use twinrail_chaos_tests::lab::fio::Fio;
-use twinrail_chaos_tests::lab::storage::{Storage, TARGET};
-use twinrail_chaos_tests::lab::{Layout, remnants};
+use twinrail_lab::array::Slowness;
+use twinrail_lab::consistency::faults::{series, take_over};
+use twinrail_lab::fio::Fio;
+use twinrail_lab::storage::{Storage, TARGET};
+use twinrail_lab::{Layout, remnants};
 
 const TAKEOVERS: usize = 4;
 const SEED: u64 = 11;

@@ -6,10 +6,10 @@ use std::process::Stdio;
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
-use twinrail_chaos_tests::lab::peer::{nbd, qemu_io};
-use twinrail_chaos_tests::lab::scenario::eventually;
-use twinrail_chaos_tests::lab::storage::{SAN, Storage, VHBA, Vhba};
-use twinrail_chaos_tests::lab::{Layout, remnants};
+use twinrail_lab::peer::{nbd, qemu_io};
+use twinrail_lab::scenario::eventually;
+use twinrail_lab::storage::{SAN, Storage, VHBA, Vhba};
+use twinrail_lab::{Layout, remnants};
 
 use crate::harness::with_disk;
 

@@ -6,10 +6,10 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use rustix::process::{Signal, kill_process};
-use twinrail_chaos_tests::lab::files::FileWriter;
-use twinrail_chaos_tests::lab::scenario::wait_until;
-use twinrail_chaos_tests::lab::storage::{LunView, Storage, TARGET, VHBA};
-use twinrail_chaos_tests::lab::{Lab, Layout, Process, shell};
+use twinrail_lab::files::FileWriter;
+use twinrail_lab::scenario::wait_until;
+use twinrail_lab::storage::{LunView, Storage, TARGET, VHBA};
+use twinrail_lab::{Lab, Layout, Process, shell};
 
 use crate::harness::with_disk;
 

@@ -2,9 +2,9 @@
 //! versa.
 
 use anyhow::{Result, ensure};
-use twinrail_chaos_tests::lab::Layout;
-use twinrail_chaos_tests::lab::peer::{SanPeer, nbd, qemu_io};
-use twinrail_chaos_tests::lab::storage::TARGET;
+use twinrail_lab::Layout;
+use twinrail_lab::peer::{SanPeer, nbd, qemu_io};
+use twinrail_lab::storage::TARGET;
 
 use crate::harness::with_disk;
 

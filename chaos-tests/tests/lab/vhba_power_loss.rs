@@ -4,12 +4,12 @@
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
-use twinrail_chaos_tests::consistency::load::{Load, Shared};
-use twinrail_chaos_tests::consistency::nbd::NbdDisk;
-use twinrail_chaos_tests::consistency::running::BLOCKS;
-use twinrail_chaos_tests::lab::array::Slowness;
-use twinrail_chaos_tests::lab::storage::Storage;
-use twinrail_chaos_tests::lab::{Layout, remnants};
+use twinrail_lab::array::Slowness;
+use twinrail_lab::consistency::load::{Load, Shared};
+use twinrail_lab::consistency::nbd::NbdDisk;
+use twinrail_lab::consistency::running::BLOCKS;
+use twinrail_lab::storage::Storage;
+use twinrail_lab::{Layout, remnants};
 
 const SEED: u64 = 5;
 const CUTS: usize = 2;

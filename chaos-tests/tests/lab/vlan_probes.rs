@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use anyhow::{Result, ensure};
 use serde_json::Value;
-use twinrail_chaos_tests::lab::scenario::{network_lines, wait_until};
-use twinrail_chaos_tests::lab::{Cli, Lab, Layout};
+use twinrail_lab::scenario::{network_lines, wait_until};
+use twinrail_lab::{Cli, Lab, Layout};
 use twinrail_proto::domain::DirectorRole::Active;
 
 use crate::harness::in_lab;

@@ -5,9 +5,9 @@ use std::path::Path;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use twinrail_chaos_tests::lab::layout::{LAN_HOST_NAME, LAN_HOST_V6};
-use twinrail_chaos_tests::lab::scenario::wait_until;
-use twinrail_chaos_tests::lab::{Lab, Layout, Process};
+use twinrail_lab::layout::{LAN_HOST_NAME, LAN_HOST_V6};
+use twinrail_lab::scenario::wait_until;
+use twinrail_lab::{Lab, Layout, Process};
 
 use crate::harness::with_cards;
 

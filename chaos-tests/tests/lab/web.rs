@@ -1,8 +1,8 @@
 //! The web UI in Chromium. The tests are in `node/web/tests`, and start the servers themselves.
 
 use anyhow::Result;
-use twinrail_chaos_tests::lab::Layout;
-use twinrail_chaos_tests::lab::array::Array;
+use twinrail_lab::Layout;
+use twinrail_lab::array::Array;
 
 use crate::harness::in_lab;
 

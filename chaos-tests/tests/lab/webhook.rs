@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use serde_json::Value;
-use twinrail_chaos_tests::lab::scenario::{DEVICES, deploy_lines, eventually, network_lines, wait_until};
-use twinrail_chaos_tests::lab::{Lab, Layout};
+use twinrail_lab::scenario::{DEVICES, deploy_lines, eventually, network_lines, wait_until};
+use twinrail_lab::{Lab, Layout};
 
 use crate::harness::in_lab;
 

@@ -6,9 +6,9 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use twinrail_chaos_tests::lab::cluster::ELECTS_WITHIN;
-use twinrail_chaos_tests::lab::scenario::{deploy_lines, network_lines};
-use twinrail_chaos_tests::lab::{Lab, Layout};
+use twinrail_lab::cluster::ELECTS_WITHIN;
+use twinrail_lab::scenario::{deploy_lines, network_lines};
+use twinrail_lab::{Lab, Layout};
 
 use crate::harness::{in_lab, with_cards, with_traffic};
 use crate::steps::{

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use serde_json::Value;
-use twinrail_chaos_tests::lab::scenario::{network_lines, wait_until};
-use twinrail_chaos_tests::lab::{Layout, sick};
+use twinrail_lab::scenario::{network_lines, wait_until};
+use twinrail_lab::{Layout, sick};
 
 use crate::harness::in_lab;
 use crate::steps::says;

@@ -1,4 +1,4 @@
-// Access to the lab that `chaos-tests/src/lab/browser.rs` provides, and steps that many tests take.
+// Access to the lab that `chaos-tests/lab/src/browser.rs` provides, and steps that many tests take.
 
 import { execFile, spawn } from "node:child_process";
 import { createInterface } from "node:readline";

@@ -8,7 +8,7 @@ use rand::{Rng, SeedableRng};
 use tonic::transport::Channel;
 use tonic::{Code, Request};
 use twinrail_chaos_tests::nemesis::clients::api::{name, refusal, send};
-use twinrail_chaos_tests::nemesis::history::{Act, Answer, Operation, Value};
+use twinrail_harness::history::{Act, Answer, Operation, Value};
 use twinrail_proto::grpc::v1;
 use twinrail_proto::grpc::v1::qos_policy_service_client::QosPolicyServiceClient;
 

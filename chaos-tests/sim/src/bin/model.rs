@@ -4,7 +4,7 @@ use std::process::ExitCode;
 
 use clap::Parser;
 use comfy_table::Table;
-use twinrail_chaos_tests::harness::Named;
+use twinrail_harness::Named;
 use twinrail_sim::model::properties::Event;
 use twinrail_sim::model::rules::Rule;
 use twinrail_sim::model::scopes::{self, Proof, Run, Scope};

@@ -3,7 +3,7 @@
 use std::process::ExitCode;
 
 use clap::Parser;
-use twinrail_chaos_tests::harness;
+use twinrail_harness as harness;
 use twinrail_sim::sim::invariants;
 use twinrail_sim::sim::run::{SEED, Sim};
 

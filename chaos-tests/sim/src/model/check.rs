@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use stateright::{Checker, Model, Path, Property as Checked};
-use twinrail_chaos_tests::harness::Named;
+use twinrail_harness::Named;
 
 use super::action::Action;
 use super::failover::Failover;

@@ -9,12 +9,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use stateright::{Model, Property as Checked};
-use twinrail_chaos_tests::harness::Named;
 use twinrail_failover::Moment;
 use twinrail_failover::agent::{AssignedProfile, Assignment, Phase};
 use twinrail_failover::grace::{Boot, Consents, GraceHolder, Request};
 use twinrail_failover::lease::{Grantor, LEASE, grantor_wait};
 use twinrail_failover::release::{Graces, Releases, Releasing};
+use twinrail_harness::Named;
 use twinrail_proto::domain::Revision;
 
 use super::names::{director, profile, server};

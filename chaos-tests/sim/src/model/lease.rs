@@ -8,9 +8,9 @@
 use std::time::Duration;
 
 use stateright::{Model, Property as Checked};
-use twinrail_chaos_tests::harness::Named;
 use twinrail_failover::Moment;
 use twinrail_failover::lease::{DRIFT_MARGIN_PERCENT, Grantor, Holder};
+use twinrail_harness::Named;
 use twinrail_proto::domain::Revision;
 
 use super::names;

@@ -4,8 +4,8 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use twinrail_chaos_tests::harness::Named;
-use twinrail_chaos_tests::named;
+use twinrail_harness::Named;
+use twinrail_harness::named;
 
 // Always.
 named! { Property "property" {

@@ -1,6 +1,6 @@
 //! The protocol rules that can be switched off, one at a time. The model must find a counter-example for each.
 
-use twinrail_chaos_tests::named;
+use twinrail_harness::named;
 
 // The sentence of a rule says what is done instead when it is switched off.
 named! { Rule "rule" {

@@ -1,6 +1,6 @@
 //! The checked models by name, and for each rule the model that shows why it is needed.
 
-use twinrail_chaos_tests::harness::{self, Named};
+use twinrail_harness::{self as harness, Named};
 
 use super::bounds::Bounds;
 use super::check::{Outcome, check};

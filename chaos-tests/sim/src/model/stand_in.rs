@@ -9,10 +9,10 @@
 use std::collections::{BTreeSet, VecDeque};
 
 use stateright::{Model, Property as Checked};
-use twinrail_chaos_tests::harness::Named;
 use twinrail_failover::takeover::{
     Assignment, Effect, Event as Input, FencedBy, Heard, Identity, LoginNumber, Lun, ResetAnswer, Stay, Takeover,
 };
+use twinrail_harness::Named;
 use twinrail_proto::domain::{Epoch, Wwn};
 
 use super::failover::{LATER, NOW};

@@ -1,11 +1,11 @@
 //! Deliberate bugs. Each removes one safeguard from the code around the control core, and the simulator must find it.
 //! The product contains no such switches.
 
-use twinrail_chaos_tests::harness;
+use twinrail_harness as harness;
 
 use super::faults::Kind;
 
-twinrail_chaos_tests::named! { Bug "bug" {
+twinrail_harness::named! { Bug "bug" {
     NoLease "no-lease" "a director forwards without a valid lease",
     LeaseFromGrant "lease-from-grant" "a lease starts when it is granted, not when it was requested",
     GrantWithoutQuorum "grant-without-quorum" "a leader grants leases without confirming its leadership",

@@ -1,6 +1,6 @@
 //! The kinds of faults, and how a seed draws a schedule of them.
 
-use twinrail_chaos_tests::harness::{self, Argument, FaultKind, Named, Takes};
+use twinrail_harness::{self as harness, Argument, FaultKind, Named, Takes};
 use twinrail_proto::domain::Rail;
 
 use super::params::{Params, SAFETY, SERVER_LOST_AFTER, WARM_UP};
@@ -9,7 +9,7 @@ use super::rng::Rng;
 
 pub type Fault = harness::Fault<Kind>;
 
-twinrail_chaos_tests::named! { Kind "fault" {
+twinrail_harness::named! { Kind "fault" {
     Kill "kill" "a machine's process is killed",
     Power "power" "a machine loses power",
     PowerAll "power-all" "all directors lose power",

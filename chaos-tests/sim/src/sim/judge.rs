@@ -1,7 +1,7 @@
 //! The judge of a world. It passes every observation to every invariant, keeps the first violation, and hashes all
 //! events so that two runs of a seed can be compared.
 
-use twinrail_chaos_tests::harness::Finding;
+use twinrail_harness::Finding;
 use twinrail_raft_store::state::{Command, Operation};
 
 use super::invariants::{self, Invariant};

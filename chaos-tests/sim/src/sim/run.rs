@@ -3,7 +3,7 @@
 use std::cell::Cell;
 use std::collections::BTreeMap;
 
-use twinrail_chaos_tests::harness::{self, Simulator, spread, write_schedule};
+use twinrail_harness::{self as harness, Simulator, spread, write_schedule};
 use twinrail_proto::domain::{AdapterId, AdminState, BindingPhase, Name, Profile, Vnic};
 
 use super::bugs::Bug;

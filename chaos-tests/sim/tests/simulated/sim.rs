@@ -4,7 +4,7 @@ use std::process::{Command, Output};
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use anyhow::{Context, Result};
-use twinrail_chaos_tests::harness::{Named, Simulator, in_parallel, parse_schedule};
+use twinrail_harness::{Named, Simulator, in_parallel, parse_schedule};
 use twinrail_sim::sim::bugs::Bug;
 use twinrail_sim::sim::run::{Options, Sim};
 

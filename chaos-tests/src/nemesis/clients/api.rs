@@ -15,13 +15,12 @@ use rand::{Rng, SeedableRng};
 use tokio::sync::RwLock;
 use tonic::transport::Channel;
 use tonic::{Code, Request, Status};
+use twinrail_harness::history::{Act, Answer, Operation, Value};
+use twinrail_lab::Lab;
+use twinrail_lab::api::Api;
+use twinrail_lab::measure::clock::{self, Nanos};
 use twinrail_proto::grpc::v1;
 use twinrail_proto::grpc::v1::qos_policy_service_client::QosPolicyServiceClient;
-
-use crate::lab::Lab;
-use crate::lab::api::Api;
-use crate::measure::clock::{self, Nanos};
-use crate::nemesis::history::{Act, Answer, Operation, Value};
 
 /// A call that takes longer has an unknown outcome.
 const CALL_WITHIN: Duration = Duration::from_secs(3);

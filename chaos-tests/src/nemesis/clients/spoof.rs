@@ -13,11 +13,10 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, anyhow};
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use twinrail_datapath_sys::{PacketSocket, ReceiveQueue, SendQueue};
+use twinrail_lab::layout::LAN_HOST_NAME;
+use twinrail_lab::{Lab, Segment};
 use twinrail_proto::domain::MacAddress;
 use twinrail_proto::rail::{OFFLOAD_LENGTH, OffloadHeader};
-
-use crate::lab::layout::LAN_HOST_NAME;
-use crate::lab::{Lab, Segment};
 
 /// Between one pair of frames and the next.
 const REST: Duration = Duration::from_millis(100);

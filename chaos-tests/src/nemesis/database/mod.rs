@@ -15,6 +15,11 @@ use std::time::{Duration, Instant};
 use anyhow::{Result, bail};
 use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
+use twinrail_lab::layout::LAN_HOST_NAME;
+use twinrail_lab::measure::clock::{self, Nanos};
+use twinrail_lab::postgresql::{self, ADDRESS, SERVERS};
+use twinrail_lab::storage::PROFILE;
+use twinrail_lab::{Lab, Layout, Process, interrupt};
 
 use self::recorder::Recorder;
 pub use self::seen::{ANSWERS_WITHIN, Commit, DatabaseSeen, Instance, STABLE_FOR, Table};
@@ -24,11 +29,6 @@ use super::quiet::Service;
 use super::schedule::{Step, pick};
 use super::workload::Workload;
 use super::world::{World, wait};
-use crate::lab::layout::LAN_HOST_NAME;
-use crate::lab::postgresql::{self, ADDRESS, SERVERS};
-use crate::lab::storage::PROFILE;
-use crate::lab::{Lab, Layout, Process, interrupt};
-use crate::measure::clock::{self, Nanos};
 
 /// About the duration of a move, so that a fault can hit each of its steps.
 const LONGEST_HEAD_START: Duration = Duration::from_millis(1_500);

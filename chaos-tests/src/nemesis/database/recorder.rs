@@ -7,13 +7,13 @@ use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
 use anyhow::{Result, anyhow};
+use twinrail_lab::layout::LAN_HOST_NAME;
+use twinrail_lab::measure::clock;
+use twinrail_lab::postgresql::{ADDRESS, Connection, ProcessFinder};
+use twinrail_lab::scenario::wait_until;
+use twinrail_lab::{Lab, Namespace};
 
 use super::seen::{Commit, DatabaseSeen, Instance, Table};
-use crate::lab::layout::LAN_HOST_NAME;
-use crate::lab::postgresql::{ADDRESS, Connection, ProcessFinder};
-use crate::lab::scenario::wait_until;
-use crate::lab::{Lab, Namespace};
-use crate::measure::clock;
 use crate::nemesis::world::OBEYS_WITHIN;
 
 const CREATE_TABLE: &str = "CREATE TABLE IF NOT EXISTS numbers (number bigint PRIMARY KEY)";

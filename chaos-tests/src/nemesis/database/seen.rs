@@ -2,7 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use crate::measure::clock::{Nanos, SECOND};
+use twinrail_lab::measure::clock::{Nanos, SECOND};
+
 use crate::nemesis::gaps::Gap;
 
 /// The time from the end of a fault to the recovery.

@@ -1,9 +1,9 @@
 //! Faults that pull cables.
 
+use twinrail_lab::Segment;
 use twinrail_proto::domain::Rail;
 
 use super::{Fault, Interruption, Struck};
-use crate::lab::Segment;
 use crate::nemesis::schedule::{Step, pick};
 
 pub const RAIL_CUT: Fault = Fault {

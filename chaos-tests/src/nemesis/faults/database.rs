@@ -4,12 +4,12 @@ use std::time::Duration;
 
 use anyhow::Result;
 use rustix::process::{Signal, kill_process};
+use twinrail_lab::layout::ARRAY_NAME;
+use twinrail_lab::postgresql::{self, DatabaseProcess, ProcessFinder};
+use twinrail_lab::scenario::eventually;
 
 use super::outages::{ARRAY_FREEZE, TARGET_DELETED};
 use super::{Fault, Interruption, Struck};
-use crate::lab::layout::ARRAY_NAME;
-use crate::lab::postgresql::{self, DatabaseProcess, ProcessFinder};
-use crate::lab::scenario::eventually;
 use crate::nemesis::schedule::Step;
 use crate::nemesis::world::{OBEYS_WITHIN, World};
 

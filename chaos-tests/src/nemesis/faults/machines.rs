@@ -4,10 +4,10 @@ use std::fs::File;
 use std::io::{ErrorKind, Write};
 
 use anyhow::Context;
+use twinrail_lab::cluster::ELECTS_WITHIN;
 
 use super::stores::copy;
 use super::{Fault, Interruption, Struck};
-use crate::lab::cluster::ELECTS_WITHIN;
 use crate::nemesis::schedule::pick;
 use crate::nemesis::stage::DISK_SERVER;
 use crate::nemesis::world::{SMALL_DISK, SPARE_SERVER};

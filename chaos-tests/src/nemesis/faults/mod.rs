@@ -19,12 +19,12 @@ use std::fmt;
 use std::time::Duration;
 
 use anyhow::Result;
+use twinrail_harness as harness;
 
 pub use self::processes::OLD_VERSION;
 pub use self::servers::SERVER_LOSS;
 use super::schedule::Step;
 use super::world::World;
-use crate::harness;
 
 /// What clients may see of a fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

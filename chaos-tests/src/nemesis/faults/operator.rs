@@ -1,7 +1,8 @@
 //! The acts of an operator on an ordinary day, while clients go on.
 
+use twinrail_lab::storage::VHBA;
+
 use super::{Fault, Interruption, Struck};
-use crate::lab::storage::VHBA;
 use crate::nemesis::schedule::pick;
 
 pub const DRAIN: Fault = Fault {

@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use rustix::process::Signal;
+use twinrail_lab::layout::ARRAY_NAME;
+use twinrail_lab::storage::TARGET;
 
 use super::{Fault, Interruption, Struck, database};
-use crate::lab::layout::ARRAY_NAME;
-use crate::lab::storage::TARGET;
 
 pub const ALL: [Fault; 4] = [MAJORITY_DOWN, ARRAY_DOWN, ARRAY_FREEZE, TARGET_DELETED];
 pub const MINIMUM_HOLD: Duration = Duration::from_secs(30);

@@ -4,11 +4,11 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use anyhow::{Context, Result};
+use twinrail_lab::layout::{ECHO_PORT, LAN_HOST};
+use twinrail_lab::scenario::{DEVICES, wait_until};
+use twinrail_lab::{Cli, Lab};
 
 use super::{Fault, Interruption, Struck};
-use crate::lab::layout::{ECHO_PORT, LAN_HOST};
-use crate::lab::scenario::{DEVICES, wait_until};
-use crate::lab::{Cli, Lab};
 use crate::nemesis::world::{OBEYS_WITHIN, World, wait};
 
 pub const PAIR: [&str; 2] = ["s5", "s6"];

@@ -5,13 +5,13 @@ use std::process::Command;
 use std::time::Duration;
 
 use anyhow::{Context, Result};
+use twinrail_lab::cluster::{ClusterView, ELECTS_WITHIN};
+use twinrail_lab::scenario::RETURNS_WITHIN;
+use twinrail_lab::shell;
+use twinrail_lab::storage::{SAN, TARGET};
 use twinrail_proto::domain::Rail;
 
 use super::{Fault, Interruption, Struck};
-use crate::lab::cluster::{ClusterView, ELECTS_WITHIN};
-use crate::lab::scenario::RETURNS_WITHIN;
-use crate::lab::shell;
-use crate::lab::storage::{SAN, TARGET};
 use crate::nemesis::world::{World, wait};
 
 /// What the clients write meanwhile is what it forgets.

@@ -2,10 +2,11 @@
 
 use std::collections::BTreeMap;
 
+use twinrail_harness::history::{Act, Answer, Operation};
+use twinrail_lab::measure::clock::Nanos;
+
 use super::{Finding, Invariant, Violation};
-use crate::measure::clock::Nanos;
 use crate::nemesis::evidence::Evidence;
-use crate::nemesis::history::{Act, Answer, Operation};
 
 pub const INVARIANT: Invariant = Invariant {
     name: "acknowledged-writes",

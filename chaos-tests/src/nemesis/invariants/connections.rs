@@ -1,7 +1,8 @@
 //! TCP connections survive all faults, and every byte returns unchanged.
 
+use twinrail_lab::measure::clock::milliseconds;
+
 use super::{Finding, Invariant, Violation};
-use crate::measure::clock::milliseconds;
 use crate::nemesis::evidence::Evidence;
 
 pub const INVARIANT: Invariant = Invariant {

@@ -2,10 +2,11 @@
 
 use std::collections::BTreeMap;
 
+use twinrail_harness::history::{Answer, Operation};
+use twinrail_harness::linear;
+
 use super::{Finding, Invariant, Violation};
 use crate::nemesis::evidence::Evidence;
-use crate::nemesis::history::{Answer, Operation};
-use crate::nemesis::linear;
 
 pub const INVARIANT: Invariant = Invariant {
     name: "linearizable",

@@ -22,13 +22,13 @@ mod true_votes;
 mod unique;
 
 use anyhow::Result;
+use twinrail_harness as harness;
+use twinrail_lab::measure::clock::Nanos;
 
 pub use self::failed_disk_stops::STOPS_WITHIN;
 pub use self::failover_time::{FAILOVER_WITHIN, PLANNED_WITHIN};
 pub use self::flat_resources::INVARIANT as FLAT_RESOURCES;
 use super::evidence::Evidence;
-use crate::harness;
-use crate::measure::clock::Nanos;
 
 #[derive(Clone, Copy, Debug)]
 pub struct Invariant {

@@ -7,10 +7,10 @@
 use std::ops::Range;
 
 use twinrail_datapath::{FlightRecord, Recorded};
+use twinrail_lab::flight;
+use twinrail_lab::measure::clock::{Nanos, milliseconds};
 
 use super::{Finding, Invariant, Violation};
-use crate::lab::flight;
-use crate::measure::clock::{Nanos, milliseconds};
 use crate::nemesis::evidence::Evidence;
 
 pub const INVARIANT: Invariant = Invariant {

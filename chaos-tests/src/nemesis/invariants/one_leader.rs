@@ -5,8 +5,9 @@
 
 use std::collections::BTreeMap;
 
+use twinrail_lab::measure::clock::Nanos;
+
 use super::{Finding, Invariant, Violation};
-use crate::measure::clock::Nanos;
 use crate::nemesis::evidence::Evidence;
 
 pub const INVARIANT: Invariant =

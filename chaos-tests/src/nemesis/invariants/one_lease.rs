@@ -5,10 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use twinrail_datapath::Recorded;
+use twinrail_lab::measure::clock::{Nanos, nanos};
+use twinrail_lab::setting::lease;
 
 use super::{Finding, Invariant, Violation};
-use crate::lab::setting::lease;
-use crate::measure::clock::{Nanos, nanos};
 use crate::nemesis::evidence::{Evidence, Round};
 
 /// A lease that was asked for just before the cut is granted just after it; and the answer that tells of it takes its time.

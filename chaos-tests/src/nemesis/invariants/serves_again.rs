@@ -1,7 +1,8 @@
 //! After each fault is healed everything serves again within a bound.
 
+use twinrail_lab::measure::clock::milliseconds;
+
 use super::{Finding, Invariant, Violation};
-use crate::measure::clock::milliseconds;
 use crate::nemesis::evidence::Evidence;
 
 pub const INVARIANT: Invariant = Invariant {

@@ -2,8 +2,9 @@
 
 use std::time::Duration;
 
+use twinrail_lab::measure::clock::{milliseconds, nanos};
+
 use super::{Finding, Invariant, Violation};
-use crate::measure::clock::{milliseconds, nanos};
 use crate::nemesis::evidence::{Evidence, Round};
 use crate::nemesis::observation::Pulse;
 

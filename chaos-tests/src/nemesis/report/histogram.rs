@@ -1,8 +1,9 @@
 //! A histogram of network card outages: one row per kind of fault, on a logarithmic scale. Pure.
 
+use twinrail_lab::measure::clock::{MILLISECOND, Nanos, nanos};
+
 use super::same_kind;
 use super::svg::{GAP, line, picture, rect, text};
-use crate::measure::clock::{MILLISECOND, Nanos, nanos};
 use crate::nemesis::evidence::Evidence;
 use crate::nemesis::faults::{Fault, Interruption};
 use crate::nemesis::gaps::{self, Gap};

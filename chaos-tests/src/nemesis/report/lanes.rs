@@ -2,11 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use crate::lab::postgresql::SERVERS;
-use crate::measure::clock::{MILLISECOND, Nanos};
+use twinrail_harness::history::Answer;
+use twinrail_lab::measure::clock::{MILLISECOND, Nanos};
+use twinrail_lab::postgresql::SERVERS;
+
 use crate::nemesis::evidence::Evidence;
 use crate::nemesis::gaps;
-use crate::nemesis::history::Answer;
 use crate::nemesis::observation::Sighting;
 
 /// Shorter ones of a card could not be seen in the picture, and are what a busy machine makes by itself.

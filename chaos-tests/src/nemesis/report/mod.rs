@@ -19,12 +19,12 @@ use std::path::Path;
 use std::process::Command;
 
 use anyhow::{Context, Result};
+use twinrail_lab::programs::Programs;
+use twinrail_lab::shell;
 
 use super::options::{Length, Plan, USUAL_DIRECTORS};
 use super::run::Outcome;
 use super::schedule::Step;
-use crate::lab::programs::Programs;
-use crate::lab::shell;
 
 /// Makes sure that the report can be written, before anything is done that takes time.
 pub fn prepare(report: &Path) -> Result<()> {

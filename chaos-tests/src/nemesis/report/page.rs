@@ -2,9 +2,10 @@
 
 use std::fmt::Write as _;
 
+use twinrail_lab::measure::clock::{MILLISECOND, Nanos, milliseconds};
+
 use super::svg::{GAP, NOBODY, colour, escaped};
 use super::{histogram, length, reproduction, resources, schedule_text, timeline};
-use crate::measure::clock::{MILLISECOND, Nanos, milliseconds};
 use crate::nemesis::evidence::{Evidence, Round};
 use crate::nemesis::gaps::{self, Gap};
 use crate::nemesis::invariants::{Finding, Invariant, Verdict};

@@ -1,9 +1,10 @@
 //! The run's timeline, in strips from left to right: faults on top, then leaders and each adapter's homes. Red marks
 //! times when clients got no response. Pure.
 
+use twinrail_lab::measure::clock::{Nanos, SECOND};
+
 use super::lanes::{Lane, Stretch, lanes};
 use super::svg::{GAP, NOBODY, colour, line, picture, rect, text};
-use crate::measure::clock::{Nanos, SECOND};
 use crate::nemesis::evidence::{Evidence, Round};
 
 const WIDTH: f64 = 1_240.0;

@@ -4,9 +4,9 @@ use std::net::{Ipv4Addr, SocketAddr};
 
 use anyhow::{Context, Result, ensure};
 use tonic::transport::Endpoint;
-use twinrail_chaos_tests::lab::config::INTERNAL_PORT;
-use twinrail_chaos_tests::lab::security::ca_folder;
-use twinrail_chaos_tests::lab::{Lab, Layout};
+use twinrail_lab::config::INTERNAL_PORT;
+use twinrail_lab::security::ca_folder;
+use twinrail_lab::{Lab, Layout};
 use twinrail_proto::grpc::internal::v1::join_service_client::JoinServiceClient;
 use twinrail_proto::grpc::internal::v1::{EnrolRequest, EnrolResponse};
 use twinrail_security::{Certificate, Connector, Fingerprint, PrivateKey, Trust, files};

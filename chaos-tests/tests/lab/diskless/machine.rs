@@ -4,8 +4,8 @@ use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result};
-use twinrail_chaos_tests::lab::scenario::eventually;
-use twinrail_chaos_tests::lab::{Lab, Process, Segment};
+use twinrail_lab::scenario::eventually;
+use twinrail_lab::{Lab, Process, Segment};
 
 use super::BOOTS_WITHIN;
 

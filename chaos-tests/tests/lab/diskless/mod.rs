@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
 use rustix::process::Signal;
-use twinrail_chaos_tests::lab::storage::{PROFILE, VHBA};
+use twinrail_lab::storage::{PROFILE, VHBA};
 
 use site::{Site, in_site};
 

@@ -7,11 +7,11 @@ use std::process::Command;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
-use twinrail_chaos_tests::lab::array::Array;
-use twinrail_chaos_tests::lab::layout::LAN_HOST_NAME;
-use twinrail_chaos_tests::lab::scenario::{eventually, network_lines, wait_until};
-use twinrail_chaos_tests::lab::storage::{PROFILE, TARGET, VHBA, add_array};
-use twinrail_chaos_tests::lab::{Cli, Lab, Layout, Process, shell};
+use twinrail_lab::array::Array;
+use twinrail_lab::layout::LAN_HOST_NAME;
+use twinrail_lab::scenario::{eventually, network_lines, wait_until};
+use twinrail_lab::storage::{PROFILE, TARGET, VHBA, add_array};
+use twinrail_lab::{Cli, Lab, Layout, Process, shell};
 
 use super::BOOTS_WITHIN;
 use super::machine::Machine;

@@ -1,9 +1,9 @@
 //! A session follows the active port of an array with two controllers.
 
 use anyhow::{Result, bail, ensure};
-use twinrail_chaos_tests::lab::Lab;
-use twinrail_chaos_tests::lab::array::{Access, Disk, FcArray};
-use twinrail_chaos_tests::lab::fibre_channel::{ARRAY_LINKS, Fabric};
+use twinrail_lab::Lab;
+use twinrail_lab::array::{Access, Disk, FcArray};
+use twinrail_lab::fibre_channel::{ARRAY_LINKS, Fabric};
 use twinrail_storage::san::{Report, SessionEnd, Tag};
 use twinrail_storage::scsi::{Cdb, Command, Lun};
 

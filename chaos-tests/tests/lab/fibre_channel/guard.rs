@@ -6,10 +6,10 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use rustix::process::Signal;
-use twinrail_chaos_tests::lab::array::{Disk, FcArray, Slowness};
-use twinrail_chaos_tests::lab::scenario::eventually;
-use twinrail_chaos_tests::lab::{Lab, Process};
 use twinrail_datapath::monotonic_ns;
+use twinrail_lab::array::{Disk, FcArray, Slowness};
+use twinrail_lab::scenario::eventually;
+use twinrail_lab::{Lab, Process};
 use twinrail_storage::san::{Report, Tag};
 use twinrail_storage::scsi::{Cdb, Command, Lun};
 

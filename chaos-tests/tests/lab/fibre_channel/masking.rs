@@ -1,11 +1,11 @@
 //! LUN masking follows the WWPN, and placement respects the limit of ports.
 
 use anyhow::{Context, Result, ensure};
-use twinrail_chaos_tests::lab::Lab;
-use twinrail_chaos_tests::lab::array::{Disk, FcArray};
-use twinrail_chaos_tests::lab::peer::{nbd, qemu_io};
-use twinrail_chaos_tests::lab::scenario::eventually;
-use twinrail_chaos_tests::lab::storage::{PROFILE, SAN, TARGET, VHBA};
+use twinrail_lab::Lab;
+use twinrail_lab::array::{Disk, FcArray};
+use twinrail_lab::peer::{nbd, qemu_io};
+use twinrail_lab::scenario::eventually;
+use twinrail_lab::storage::{PROFILE, SAN, TARGET, VHBA};
 
 use super::{WITHIN, deploy, layout, reports, wait_for_ports};
 

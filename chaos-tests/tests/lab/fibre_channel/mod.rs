@@ -10,10 +10,10 @@ mod takeovers;
 use std::time::Duration;
 
 use anyhow::Result;
-use twinrail_chaos_tests::lab::array::{FcArray, Slowness};
-use twinrail_chaos_tests::lab::fibre_channel::Fabric;
-use twinrail_chaos_tests::lab::storage::{PROFILE, Vhba, plan_disk};
-use twinrail_chaos_tests::lab::{Cli, Lab, Layout};
+use twinrail_lab::array::{FcArray, Slowness};
+use twinrail_lab::fibre_channel::Fabric;
+use twinrail_lab::storage::{PROFILE, Vhba, plan_disk};
+use twinrail_lab::{Cli, Lab, Layout};
 
 const WITHIN: Duration = Duration::from_secs(15);
 
@@ -44,5 +44,5 @@ fn reports(vhba: &Vhba, problem: &str) -> bool {
 /// Waits until the kernel has this number of NPIV ports.
 fn wait_for_ports(count: usize) -> Result<()> {
     let holds = || Ok(std::fs::read_dir("/sys/class/fc_vports")?.count() == count);
-    twinrail_chaos_tests::lab::scenario::wait_until(WITHIN, &format!("{count} NPIV ports"), holds)
+    twinrail_lab::scenario::wait_until(WITHIN, &format!("{count} NPIV ports"), holds)
 }

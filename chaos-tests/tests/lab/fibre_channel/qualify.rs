@@ -1,9 +1,9 @@
 //! `san qualify` finds out the switch's policy.
 
 use anyhow::{Result, ensure};
-use twinrail_chaos_tests::lab::Lab;
-use twinrail_chaos_tests::lab::array::FcArray;
-use twinrail_chaos_tests::lab::storage::{SAN, VHBA};
+use twinrail_lab::Lab;
+use twinrail_lab::array::FcArray;
+use twinrail_lab::storage::{SAN, VHBA};
 
 use super::{WITHIN, deploy, layout, wait_for_ports};
 use crate::qualify::qualify;

@@ -4,12 +4,12 @@ use std::process::Command as Program;
 use std::time::Duration;
 
 use anyhow::{Result, bail, ensure};
-use twinrail_chaos_tests::lab::array::{Disk, FcArray};
-use twinrail_chaos_tests::lab::fibre_channel::Fabric;
-use twinrail_chaos_tests::lab::programs::Programs;
-use twinrail_chaos_tests::lab::scenario::{eventually, wait_until};
-use twinrail_chaos_tests::lab::{Lab, shell};
 use twinrail_datapath::monotonic_ns;
+use twinrail_lab::array::{Disk, FcArray};
+use twinrail_lab::fibre_channel::Fabric;
+use twinrail_lab::programs::Programs;
+use twinrail_lab::scenario::{eventually, wait_until};
+use twinrail_lab::{Lab, shell};
 use twinrail_proto::domain::{SanPort, Wwn};
 use twinrail_storage::san::fc::{FcSan, NpivPorts};
 use twinrail_storage::san::{Identity, Report, San, Session, SessionId, Tag};

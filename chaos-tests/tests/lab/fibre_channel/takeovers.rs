@@ -4,16 +4,16 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use rustix::process::Signal;
-use twinrail_chaos_tests::consistency::running::RunningLoad;
-use twinrail_chaos_tests::consistency::verdict::Verdict;
-use twinrail_chaos_tests::consistency::without_quorum;
-use twinrail_chaos_tests::lab::Lab;
-use twinrail_chaos_tests::lab::array::{FcArray, Slowness};
-use twinrail_chaos_tests::lab::fibre_channel::Fabric;
-use twinrail_chaos_tests::lab::scenario::wait_until;
-use twinrail_chaos_tests::lab::setting::load_rest;
-use twinrail_chaos_tests::lab::storage::VHBA;
-use twinrail_chaos_tests::measure::clock;
+use twinrail_lab::Lab;
+use twinrail_lab::array::{FcArray, Slowness};
+use twinrail_lab::consistency::running::RunningLoad;
+use twinrail_lab::consistency::verdict::Verdict;
+use twinrail_lab::consistency::without_quorum;
+use twinrail_lab::fibre_channel::Fabric;
+use twinrail_lab::measure::clock;
+use twinrail_lab::scenario::wait_until;
+use twinrail_lab::setting::load_rest;
+use twinrail_lab::storage::VHBA;
 
 use super::{WITHIN, deploy, layout, reports, wait_for_ports};
 

@@ -17,9 +17,9 @@ use anyhow::{Context, Result, bail, ensure};
 use calls::{CALLS, Call, Expected};
 use placeholders::Placeholders;
 use serde_json::Value;
-use twinrail_chaos_tests::lab::scenario::eventually;
-use twinrail_chaos_tests::lab::security::socket;
-use twinrail_chaos_tests::lab::{Lab, Layout, Namespace};
+use twinrail_lab::scenario::eventually;
+use twinrail_lab::security::socket;
+use twinrail_lab::{Lab, Layout, Namespace};
 
 use crate::harness::{in_lab, with_cards};
 

@@ -6,8 +6,8 @@ use std::process::Command;
 use std::time::Duration;
 
 use anyhow::{Context, Result};
-use twinrail_chaos_tests::lab::scenario::wait_until;
-use twinrail_chaos_tests::lab::{Lab, Process, shell};
+use twinrail_lab::scenario::wait_until;
+use twinrail_lab::{Lab, Process, shell};
 
 use super::{SOURCE, example};
 

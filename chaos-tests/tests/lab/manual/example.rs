@@ -7,7 +7,7 @@
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
-use twinrail_chaos_tests::lab::setting;
+use twinrail_lab::setting;
 
 /// The time that the cluster may need to reach the state that a status command shows in the manual.
 const SETTLES_WITHIN: Duration = Duration::from_secs(30);

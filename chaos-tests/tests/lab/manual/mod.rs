@@ -9,10 +9,10 @@ use std::path::Path;
 use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
-use twinrail_chaos_tests::lab::array::Array;
-use twinrail_chaos_tests::lab::security::socket;
-use twinrail_chaos_tests::lab::storage::TARGET;
-use twinrail_chaos_tests::lab::{Lab, Layout, setting, shell};
+use twinrail_lab::array::Array;
+use twinrail_lab::security::socket;
+use twinrail_lab::storage::TARGET;
+use twinrail_lab::{Lab, Layout, setting, shell};
 use twinrail_proto::domain::DirectorRole;
 
 use crate::harness::in_lab;

@@ -3,8 +3,8 @@
 use std::process::Command;
 
 use anyhow::Result;
-use twinrail_chaos_tests::lab::programs::copy_as_other_build;
-use twinrail_chaos_tests::lab::{Lab, Layout, remnants, shell};
+use twinrail_lab::programs::copy_as_other_build;
+use twinrail_lab::{Lab, Layout, remnants, shell};
 
 use super::container::run_page;
 use super::{SOURCE, array_for, read_page};

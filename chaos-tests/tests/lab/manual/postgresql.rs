@@ -3,7 +3,7 @@
 use std::process::Command;
 
 use anyhow::Result;
-use twinrail_chaos_tests::lab::{Layout, shell};
+use twinrail_lab::{Layout, shell};
 
 use super::container::run_page;
 use super::{SOURCE, array_for, read_page};

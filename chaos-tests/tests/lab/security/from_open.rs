@@ -1,10 +1,10 @@
 //! The manual's way from an open cluster to a secure one, machine by machine, under traffic.
 
 use anyhow::{Result, ensure};
-use twinrail_chaos_tests::lab::scenario::{RETURNS_WITHIN, Scenario, flowed_on};
-use twinrail_chaos_tests::lab::security::socket;
-use twinrail_chaos_tests::lab::{Cli, Lab, Layout};
-use twinrail_chaos_tests::measure::clock;
+use twinrail_lab::measure::clock;
+use twinrail_lab::scenario::{RETURNS_WITHIN, Scenario, flowed_on};
+use twinrail_lab::security::socket;
+use twinrail_lab::{Cli, Lab, Layout};
 
 use super::{configuration, metric, token_file};
 use crate::harness::with_traffic;

@@ -4,10 +4,10 @@ use std::os::unix::fs::PermissionsExt;
 use std::time::Instant;
 
 use anyhow::{Context, Result, ensure};
-use twinrail_chaos_tests::lab::cluster::ELECTS_WITHIN;
-use twinrail_chaos_tests::lab::scenario::{deploy_lines, eventually, network_lines};
-use twinrail_chaos_tests::lab::security::PASSPHRASE;
-use twinrail_chaos_tests::lab::{Lab, Layout};
+use twinrail_lab::cluster::ELECTS_WITHIN;
+use twinrail_lab::scenario::{deploy_lines, eventually, network_lines};
+use twinrail_lab::security::PASSPHRASE;
+use twinrail_lab::{Lab, Layout};
 use twinrail_proto::domain::DirectorRole;
 
 use super::{configuration, token_file};

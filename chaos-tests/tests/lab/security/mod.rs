@@ -12,7 +12,7 @@ use anyhow::{Context, Result};
 use tonic::client::Grpc;
 use tonic::transport::Channel;
 use tonic::{Code, Request, Status};
-use twinrail_chaos_tests::lab::{Cli, Lab};
+use twinrail_lab::{Cli, Lab};
 
 /// Calls any method with an empty message; how that ends, up to its first answer.
 async fn call(channel: &Channel, path: &str) -> Result<Status> {

@@ -6,9 +6,9 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use tonic::Code;
-use twinrail_chaos_tests::lab::config::INTERNAL_PORT;
-use twinrail_chaos_tests::lab::scenario::{flowed_on, wait_until};
-use twinrail_chaos_tests::lab::{Lab, Layout, api};
+use twinrail_lab::config::INTERNAL_PORT;
+use twinrail_lab::scenario::{flowed_on, wait_until};
+use twinrail_lab::{Lab, Layout, api};
 use twinrail_proto::domain::Rail;
 use twinrail_proto::rail::{Message, UDP_RAIL_PORT, parse};
 

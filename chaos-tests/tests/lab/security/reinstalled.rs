@@ -3,8 +3,8 @@
 use std::fs;
 
 use anyhow::{Result, ensure};
-use twinrail_chaos_tests::lab::cluster::ELECTS_WITHIN;
-use twinrail_chaos_tests::lab::{Lab, Layout};
+use twinrail_lab::cluster::ELECTS_WITHIN;
+use twinrail_lab::{Lab, Layout};
 
 use super::joining::{join_director, join_directors, start};
 use super::{configuration, token_file};

@@ -4,11 +4,11 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use twinrail_chaos_tests::lab::probes::Window;
-use twinrail_chaos_tests::lab::scenario::{Scenario, flowed_on, wait_until};
-use twinrail_chaos_tests::lab::security::ca_folder;
-use twinrail_chaos_tests::lab::{Layout, sick};
-use twinrail_chaos_tests::measure::clock;
+use twinrail_lab::measure::clock;
+use twinrail_lab::probes::Window;
+use twinrail_lab::scenario::{Scenario, flowed_on, wait_until};
+use twinrail_lab::security::ca_folder;
+use twinrail_lab::{Layout, sick};
 use twinrail_security::{Authority, Certificate, LIFETIME, now};
 
 use super::metric;

@@ -5,8 +5,8 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 use prost::Message;
 use tonic::Code;
-use twinrail_chaos_tests::lab::scenario::wait_until;
-use twinrail_chaos_tests::lab::{Layout, api};
+use twinrail_lab::scenario::wait_until;
+use twinrail_lab::{Layout, api};
 use twinrail_proto::grpc::FILE_DESCRIPTOR_SET;
 
 use super::{call, configuration, token_file};

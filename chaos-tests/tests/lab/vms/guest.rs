@@ -5,9 +5,9 @@ use std::net::{Ipv4Addr, SocketAddr, TcpStream};
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use twinrail_chaos_tests::lab::layout::{ECHO_PORT, LAN_HOST_NAME};
-use twinrail_chaos_tests::lab::scenario::{eventually, wait_until};
-use twinrail_chaos_tests::lab::{Lab, Namespace};
+use twinrail_lab::layout::{ECHO_PORT, LAN_HOST_NAME};
+use twinrail_lab::scenario::{eventually, wait_until};
+use twinrail_lab::{Lab, Namespace};
 
 use super::WITHIN;
 

@@ -3,11 +3,11 @@
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use twinrail_chaos_tests::lab::array::Array;
-use twinrail_chaos_tests::lab::layout::{LAN_HOST, LAN_HOST_NAME};
-use twinrail_chaos_tests::lab::scenario::wait_until;
-use twinrail_chaos_tests::lab::{Lab, Process};
-use twinrail_chaos_tests::measure::clock;
+use twinrail_lab::array::Array;
+use twinrail_lab::layout::{LAN_HOST, LAN_HOST_NAME};
+use twinrail_lab::measure::clock;
+use twinrail_lab::scenario::wait_until;
+use twinrail_lab::{Lab, Process};
 use twinrail_proto::domain::Rail;
 
 use super::guest::Guest;

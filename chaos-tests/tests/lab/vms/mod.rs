@@ -9,9 +9,9 @@ use std::time::Duration;
 
 use anyhow::{Context, Result};
 use twinrail_chaos_tests::guest::boot_disk;
-use twinrail_chaos_tests::lab::array::Array;
-use twinrail_chaos_tests::lab::scenario::network_lines;
-use twinrail_chaos_tests::lab::{Lab, Layout, storage};
+use twinrail_lab::array::Array;
+use twinrail_lab::scenario::network_lines;
+use twinrail_lab::{Lab, Layout, storage};
 
 const WITHIN: Duration = Duration::from_secs(40);
 const PAGE: &str = include_str!("../../../../docs/how-to/vms.md");

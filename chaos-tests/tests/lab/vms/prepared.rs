@@ -4,9 +4,9 @@ use std::io::Read;
 use std::os::unix::net::UnixStream;
 
 use anyhow::{Result, ensure};
-use twinrail_chaos_tests::lab::counters::Counter;
-use twinrail_chaos_tests::lab::layout::{LAN_HOST, LAN_HOST_NAME};
-use twinrail_chaos_tests::lab::scenario::wait_until;
+use twinrail_lab::counters::Counter;
+use twinrail_lab::layout::{LAN_HOST, LAN_HOST_NAME};
+use twinrail_lab::scenario::wait_until;
 
 use super::{WITHIN, is_on, layout, start};
 use crate::harness::in_lab;

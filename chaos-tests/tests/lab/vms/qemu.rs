@@ -4,9 +4,9 @@ use std::io::Write;
 use std::os::unix::net::UnixStream;
 
 use anyhow::{Result, ensure};
-use twinrail_chaos_tests::lab::layout::{LAN_HOST, LAN_HOST_NAME};
-use twinrail_chaos_tests::lab::scenario::wait_until;
-use twinrail_chaos_tests::lab::{Lab, Layout, Process};
+use twinrail_lab::layout::{LAN_HOST, LAN_HOST_NAME};
+use twinrail_lab::scenario::wait_until;
+use twinrail_lab::{Lab, Layout, Process};
 
 use super::guest::Guest;
 use super::{WITHIN, block, boot_disk, is_on, layout, shell, start};

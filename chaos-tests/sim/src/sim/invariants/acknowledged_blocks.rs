@@ -1,5 +1,5 @@
 //! A block holds its last acknowledged write, and older data never returns. A write of unknown outcome stays undecided
-//! until a read. The model is that of [`twinrail_chaos_tests::consistency::model`], without the images.
+//! until a read. The model is that of `twinrail_storage::verify::model`, without the images.
 
 use std::collections::BTreeMap;
 

@@ -4,11 +4,12 @@
 
 use std::collections::BTreeMap;
 
+use twinrail_harness::history::{Act, Answer, Operation};
+use twinrail_harness::linear::{self, Contradiction};
+
 use super::Invariant;
 use crate::sim::observation::{CallEnd, CallKind, Observation};
 use crate::sim::queue::Nanos;
-use twinrail_chaos_tests::nemesis::history::{Act, Answer, Operation};
-use twinrail_chaos_tests::nemesis::linear::{self, Contradiction};
 
 /// Values of the registers before anybody wrote to them.
 const INITIAL: u32 = 1;

@@ -24,7 +24,7 @@ mod server_order;
 mod unique_identity;
 mod watch;
 
-use twinrail_chaos_tests::harness;
+use twinrail_harness as harness;
 
 use super::observation::Observation;
 use super::queue::Nanos;

@@ -1,6 +1,6 @@
 //! Injection of faults into the world, and their healing.
 
-use twinrail_chaos_tests::harness::Argument;
+use twinrail_harness::Argument;
 use twinrail_proto::domain::{AdminState, Rail, ResourceKey, ResourceKind};
 use twinrail_raft_store::state::Operation;
 

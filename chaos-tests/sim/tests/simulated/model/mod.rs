@@ -5,7 +5,7 @@ mod stories;
 
 use std::process::{Command, Output};
 
-use twinrail_chaos_tests::harness::Named;
+use twinrail_harness::Named;
 use twinrail_sim::model::properties::Event;
 use twinrail_sim::model::rules::Rule;
 use twinrail_sim::model::scopes::{ALL, Proof, Scope};

@@ -1,7 +1,7 @@
 //! Counter-examples that the checker found, each with one rule switched off. Replayed without the rule, each must end
 //! as before; with the rule, it must do no harm.
 
-use twinrail_chaos_tests::harness::Named;
+use twinrail_harness::Named;
 use twinrail_sim::model::rules::Rule;
 use twinrail_sim::model::scopes::Proof;
 use twinrail_sim::model::story::Ending;

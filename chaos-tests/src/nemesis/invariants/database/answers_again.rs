@@ -1,6 +1,7 @@
 //! The database recovers from each fault without an operator.
 
-use crate::measure::clock::milliseconds;
+use twinrail_lab::measure::clock::milliseconds;
+
 use crate::nemesis::database::ANSWERS_WITHIN;
 use crate::nemesis::evidence::Evidence;
 use crate::nemesis::invariants::{Finding, Invariant, Violation};

@@ -1,6 +1,7 @@
 //! The service never runs twice. The permit cannot cover a frozen server, whose agent acts only after it has resumed.
 
-use crate::measure::clock::{Nanos, SECOND, milliseconds};
+use twinrail_lab::measure::clock::{Nanos, SECOND, milliseconds};
+
 use crate::nemesis::database::Instance;
 use crate::nemesis::evidence::Evidence;
 use crate::nemesis::faults::database::SERVER_HANG;

@@ -1,6 +1,7 @@
 //! A lost server is replaced. Without this invariant, a cluster that only waits for the server's return would pass.
 
-use crate::measure::clock::nanos;
+use twinrail_lab::measure::clock::nanos;
+
 use crate::nemesis::database::Commit;
 use crate::nemesis::evidence::{Evidence, Round};
 use crate::nemesis::faults::database::minimum_hold;

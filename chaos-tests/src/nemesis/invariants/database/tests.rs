@@ -1,5 +1,6 @@
+use twinrail_lab::measure::clock::SECOND;
+
 use super::ALL;
-use crate::measure::clock::SECOND;
 use crate::nemesis::database::{Commit, DatabaseSeen, Instance, Table};
 use crate::nemesis::evidence::{Evidence, Round};
 use crate::nemesis::faults::database::SERVER_CUT_OFF;

@@ -15,11 +15,11 @@ mod tests;
 
 use std::collections::BTreeSet;
 
+use twinrail_lab::measure::clock::{Nanos, SECOND};
+use twinrail_lab::storage::{PROFILE, VHBA};
 use twinrail_proto::grpc::v1::{ClusterProblem, Reason, Severity};
 
 use super::{Finding, Invariant, Violation};
-use crate::lab::storage::{PROFILE, VHBA};
-use crate::measure::clock::{Nanos, SECOND};
 use crate::nemesis::evidence::{Evidence, Round};
 use crate::nemesis::gaps::{self, Gap};
 use crate::nemesis::problems::Listing;

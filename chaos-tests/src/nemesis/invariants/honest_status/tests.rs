@@ -1,7 +1,7 @@
+use twinrail_lab::measure::report::{ProbeEvent, TcpReport};
 use twinrail_proto::grpc::v1::ProblemList;
 
 use super::*;
-use crate::measure::report::{ProbeEvent, TcpReport};
 use crate::nemesis::database::Commit;
 use crate::nemesis::evidence::CardSeen;
 use crate::nemesis::faults::{Interruption, Struck};
