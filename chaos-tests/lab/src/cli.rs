@@ -7,10 +7,11 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, bail, ensure};
 use serde_json::Value;
 
+use super::api::Api;
+use super::query::Query;
 use super::{Namespace, setting, shell};
 
-/// Between two tries of a command that may still fail (a cluster that has just been started). On an emulated machine longer: each is a
-/// process, which costs those that are waited for.
+/// The polling interval, before [`setting::pace`] lengthens it.
 const RETRY: Duration = Duration::from_millis(20);
 
 #[derive(Clone, Debug)]
@@ -18,17 +19,19 @@ pub struct Cli {
     namespace: Namespace,
     program: PathBuf,
     endpoint: Option<String>,
+    /// The director that [`Self::poll`] calls directly.
+    api: Option<Api>,
     is_stale: bool,
 }
 
 impl Cli {
-    pub fn new(namespace: Namespace, program: PathBuf) -> Self {
-        Self { namespace, program, endpoint: None, is_stale: false }
+    pub fn new(namespace: Namespace, program: PathBuf, api: Option<Api>) -> Self {
+        Self { namespace, program, endpoint: None, api, is_stale: false }
     }
 
     /// Another director than the one on this machine.
     pub fn with_endpoint(self, endpoint: &str) -> Self {
-        Self { endpoint: Some(endpoint.to_owned()), ..self }
+        Self { endpoint: Some(endpoint.to_owned()), api: None, ..self }
     }
 
     /// Reads the director's local state, which needs no quorum.
@@ -41,13 +44,20 @@ impl Cli {
         self.namespace.variables.iter().map(|(name, value)| format!("{name}={} ", value.display())).collect()
     }
 
-    /// Runs a command line (words separated by spaces) and gives its JSON.
+    /// Runs a command line (words separated by spaces) and returns its JSON.
     pub fn json(&self, line: &str) -> Result<Value> {
         let text = self.run(&format!("{line} --output json"))?;
         serde_json::from_str(&text).with_context(|| format!("`twinrail {line}` did not print JSON: {text}"))
     }
 
-    /// Runs a command line and gives what it printed.
+    /// Returns the same as [`Self::json`], but starts no process for the most common status commands.
+    pub fn poll(&self, line: &str) -> Result<Value> {
+        let Some((api, query)) = self.api.as_ref().zip(Query::parse(line)) else { return self.json(line) };
+        let response = api.run(async |channel| query.send(channel, self.is_stale).await);
+        response.with_context(|| format!("the call for `twinrail {line}` failed"))
+    }
+
+    /// Runs a command line and returns what it printed.
     pub fn run(&self, line: &str) -> Result<String> {
         shell::run(&mut self.command(line))
     }
@@ -58,7 +68,7 @@ impl Cli {
         shell::run(command.args(rules.iter().flat_map(|rule| ["--rule", rule.as_ref()]))).map(drop)
     }
 
-    /// Runs a command line and gives what it printed on standard error.
+    /// Runs a command line and returns what it printed on standard error.
     pub fn remarks(&self, line: &str) -> Result<String> {
         let output = self.command(line).output()?;
         let said = String::from_utf8_lossy(&output.stderr).into_owned();
@@ -80,7 +90,7 @@ impl Cli {
         lines.into_iter().try_for_each(|line| self.run(line.as_ref()).map(drop))
     }
 
-    /// Runs a command line that must fail with these words, and gives the whole error.
+    /// Runs a command line that must fail with these words, and returns the whole error.
     pub fn must_fail(&self, line: &str, words: &str) -> Result<String> {
         let Err(error) = self.run(line) else { bail!("`{line}` was accepted") };
         let said = format!("{error:#}");
@@ -118,12 +128,12 @@ impl Cli {
             .context("the audit log has no changes")
     }
 
-    /// Runs a command line until its JSON satisfies the condition.
+    /// Polls a command until its JSON satisfies the condition.
     pub fn wait_until(&self, line: &str, patience: Duration, holds: impl Fn(&Value) -> bool) -> Result<Value> {
         let patience = setting::patience(patience);
         let end = Instant::now() + patience;
         loop {
-            let answer = self.json(line);
+            let answer = self.poll(line);
             match answer {
                 Ok(value) if holds(&value) => return Ok(value),
                 Err(error) if Instant::now() >= end => return Err(error),

@@ -1,12 +1,14 @@
-//! A cluster in the lab as its operator sees it: started, queried and changed through the command line.
+//! Starts a cluster in the lab, and reads its status.
 
+use std::process::Command;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use serde::Deserialize;
 use serde_json::Value;
 
-use super::{Cli, Lab, setting};
+use super::scenario::wait_until;
+use super::{Cli, Lab, setting, shell};
 
 /// A cluster that has just been started elects its first leader within this.
 pub const ELECTS_WITHIN: Duration = Duration::from_secs(10);
@@ -88,7 +90,7 @@ impl ClusterView {
 impl Cli {
     pub fn vnics(&self) -> Result<Vec<Vnic>> {
         let mut vnics: Vec<Vnic> =
-            serde_json::from_value(self.json("vnic list")?).context("could not parse the output of `vnic list`")?;
+            serde_json::from_value(self.poll("vnic list")?).context("could not parse the output of `vnic list`")?;
         vnics.sort_by(|a, b| a.name.cmp(&b.name));
         Ok(vnics)
     }
@@ -99,7 +101,7 @@ impl Cli {
     }
 
     pub fn cluster(&self) -> Result<ClusterView> {
-        parse_cluster(self.json("cluster show")?)
+        parse_cluster(self.poll("cluster show")?)
     }
 
     /// Who leads; after a fault the asked director may not know it for a moment.
@@ -158,16 +160,13 @@ impl Lab {
         Ok(logs.iter().map(|log| log.matches("bootstrapping a new cluster").count()).sum())
     }
 
-    /// Waits until a device is there and up on a server.
+    /// Waits until a device exists and is up on a server.
     pub fn wait_for_device(&self, server: &str, device: &str) -> Result<()> {
-        let namespace = self.namespace(server)?;
-        let end = std::time::Instant::now() + setting::patience(APPEARS_WITHIN);
-        let there = || namespace.script(&format!("ip -brief link show dev {device} up | grep -q ."));
-        while let Err(error) = there() {
-            ensure!(std::time::Instant::now() < end, "{server} has no device {device} that is up: {error:#}");
-            std::thread::sleep(Duration::from_millis(10));
-        }
-        Ok(())
+        let mut show = Command::new("ip");
+        show.args(["-n", self.namespace(server)?.name(), "-brief", "link", "show", "dev", device, "up"]);
+        wait_until(APPEARS_WITHIN, &format!("device {device} to be up on {server}"), || {
+            Ok(shell::run(&mut show).is_ok_and(|links| !links.trim().is_empty()))
+        })
     }
 }
 

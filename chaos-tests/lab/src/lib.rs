@@ -60,6 +60,7 @@ pub mod preload;
 pub mod probes;
 pub mod process;
 pub mod programs;
+mod query;
 pub mod rdma;
 pub mod remnants;
 pub mod remote;
@@ -181,7 +182,10 @@ impl Lab {
 
     /// A client of the public API, as an operator on that machine would run it.
     pub fn cli(&self, machine: &str) -> Result<Cli> {
-        Ok(Cli::new(self.namespace(machine)?.clone(), self.programs.twinrail()?.to_owned()))
+        let is_director = matches!(self.machine(machine)?.kind, MachineKind::Director { .. });
+        // An open lab's directors may become secure, and only the command line follows that.
+        let api = (is_director && self.layout.secure).then(|| self.api(machine)).transpose()?;
+        Ok(Cli::new(self.namespace(machine)?.clone(), self.programs.twinrail()?.to_owned(), api))
     }
 
     /// Starts a program on a machine; its output goes to `<label>.log` in the run folder. It ends with its handle.

@@ -118,7 +118,7 @@ impl Vhba {
 impl Cli {
     /// One vHBA, with what its home and its server say of it.
     pub fn vhba(&self, name: &str) -> Result<Vhba> {
-        let value = self.json(&format!("vhba show {name}"))?;
+        let value = self.poll(&format!("vhba show {name}"))?;
         serde_json::from_value(value).context("could not parse the output of `vhba show`")
     }
 
