@@ -46,7 +46,7 @@ const OTHERS: [(&str, &[&str]); 6] = [
     ("tonic", &["proto", "common", "cli", "agent", "director", "program", "lab", "chaos-tests", "sim-full", "crowd"]),
     ("openraft", &["director", "raft-store"]),
     ("sled", &["raft-store"]),
-    ("libc", &["datapath-sys"]),
+    ("libc", &["datapath-sys", "ibverbs-sys"]),
     ("ibverbs", &["datapath-sys"]),
     ("ibverbs-sys", &["datapath-sys"]),
 ];
