@@ -100,7 +100,7 @@ fn layout(size: Size) -> Layout {
         small_disk: Some((MACHINE.to_owned(), STATE_BYTES)),
         director_extra: extra.clone(),
         server_extra: extra,
-        ..Layout::with_servers(2)
+        ..Layout::with_servers(2).short_timeouts()
     }
 }
 

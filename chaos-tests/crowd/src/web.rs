@@ -22,7 +22,7 @@ const CHANGE_EVERY: Duration = Duration::from_millis(10);
 const MAX_IN_FLIGHT: usize = 256;
 
 pub fn measure_failovers() -> Result<String> {
-    Lab::with(Layout::with_servers(2), |lab| {
+    Lab::with(Layout::with_servers(2).short_timeouts(), |lab| {
         let cli = lab.start_directors()?;
         lab.start("s1")?;
         cli.wait_until("server show s1", Duration::from_secs(20), |it| it["state"] == "SERVER_STATE_ONLINE")?;

@@ -11,7 +11,7 @@ use twinrail_proto::domain::{DirectorRole, Rail};
 use super::layout::{Layout, MachineKind};
 use super::rdma;
 use super::remnants::LabId;
-use super::{security, setting, web};
+use super::{security, web};
 
 /// The name of every lab's cluster.
 pub const CLUSTER: &str = "lab";
@@ -123,7 +123,7 @@ fn render(layout: &Layout, id: &LabId, name: &str, kind: MachineKind) -> Result<
         verbs: verbs(layout, id, name),
         directors: directors(layout, is_director)?,
         trial: layout.flight_recorder.then(|| Trial { flight_recorder: flight_file(&run_dir, name) }),
-        extra: if layout.default_timing { extra } else { with_timing(extra) },
+        extra: with_timing(layout, extra),
     };
     toml::to_string(&file).with_context(|| format!("could not write the configuration of {name} as TOML"))
 }
@@ -144,9 +144,9 @@ fn verbs(layout: &Layout, id: &LabId, name: &str) -> BTreeMap<String, Verbs> {
     layout.verbs.iter().map(|rail| (rail.to_string().to_lowercase(), device(rail))).collect()
 }
 
-/// The setting's times; what the layout says of time comes first.
-fn with_timing(mut extra: toml::Table) -> toml::Table {
-    let mut timing = setting::timing();
+/// Adds the layout's timeouts. A `[timing]` section in `extra` overrides them.
+fn with_timing(layout: &Layout, mut extra: toml::Table) -> toml::Table {
+    let mut timing = layout.timeouts.settings();
     if let Some(toml::Value::Table(given)) = extra.remove("timing") {
         timing.extend(given);
     }

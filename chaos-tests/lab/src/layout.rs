@@ -5,7 +5,7 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use anyhow::{Context, Result};
 use twinrail_proto::domain::{DirectorRole, Rail};
 
-use super::setting::{FORGIVING, OPEN_VARIABLE, setting, timing_table};
+use super::setting::{OPEN_VARIABLE, Timeouts, setting};
 
 /// The usual limit of data-centre switches.
 const JUMBO_MTU: u32 = 9_216;
@@ -165,8 +165,7 @@ pub struct Layout {
     pub authenticates_frames: bool,
     /// `cipher` in `[rails]` of every machine.
     pub cipher: Option<&'static str>,
-    /// Machines use the product's timeouts, even where [`super::setting::timing`] would lengthen them.
-    pub default_timing: bool,
+    pub timeouts: Timeouts,
     /// Sections and keys added to every director's configuration file.
     pub director_extra: toml::Table,
     /// The same for the servers.
@@ -182,7 +181,7 @@ impl Default for Layout {
 }
 
 impl Layout {
-    /// The default with so many of its servers: for tests, which share the machine with others, and each server keeps it busy.
+    /// The default layout with at most this number of servers. Each server costs CPU time, even when it is idle.
     pub fn with_servers(servers: usize) -> Self {
         let mut layout = Self::default();
         layout.servers.truncate(servers);
@@ -216,7 +215,7 @@ impl Layout {
             flight_recorder: true,
             secure: std::env::var_os(OPEN_VARIABLE).is_none(),
             separate_cas: false,
-            default_timing: false,
+            timeouts: Timeouts::Default,
             director_extra: toml::Table::new(),
             server_extra: toml::Table::new(),
             authenticates_frames: false,
@@ -259,10 +258,14 @@ impl Layout {
         Self { secure: true, authenticates_frames: true, ..self }
     }
 
-    /// For tests in which nobody may be missed by mistake, however slow the machine is.
+    /// See [`Timeouts::Calm`].
     pub fn calm(self) -> Self {
-        let extra = toml::Table::from_iter([("timing".to_owned(), timing_table(&FORGIVING).into())]);
-        Self { director_extra: extra.clone(), server_extra: extra, ..self }
+        Self { timeouts: Timeouts::Calm, ..self }
+    }
+
+    /// See [`Timeouts::Short`].
+    pub fn short_timeouts(self) -> Self {
+        Self { timeouts: Timeouts::Short, ..self }
     }
 
     /// Every machine with its kind; directors and servers are numbered from 1 in the order given.

@@ -16,34 +16,32 @@ pub const EMULATED_VARIABLE: &str = "TWINRAIL_LAB_EMULATED";
 /// Set to anything for labs without `[security]`: releases before it need that.
 pub const OPEN_VARIABLE: &str = "TWINRAIL_LAB_OPEN";
 
-/// Waits end after so many times what a quiet machine needs at most: what has not come by then hangs.
+/// A wait times out after this multiple of the longest time that an idle machine needs.
 const PATIENCE: u32 = 6;
-/// What an emulated machine does again and again, it does so much less often.
+/// The factor by which an emulated machine polls less often.
 const SLOWER: u32 = 6;
-/// And beside other labs: each question is a program that starts.
+/// The same for a lab that runs beside others.
 const SLOWER_BESIDE_OTHERS: u32 = 10;
-/// What an emulated cluster forgives: its threads do not run for a tenth of a second now and then. And what it does less often, since
-/// three idle directors at their usual beat keep such a machine busy.
-pub(super) const FORGIVING: [(&str, i64); 4] =
+/// Timeouts that outlast the stalls of a busy or emulated machine. Fewer hellos also save CPU time.
+const CALM: [(&str, i64); 4] =
     [("hello_interval_ms", 100), ("missed_hellos", 8), ("director_lost_after_ms", 800), ("lease_ms", 8_000)];
-
-/// The same for clusters beside others, in a smaller measure: most of what an idle cluster does are hellos and heartbeats.
-const UNHURRIED: [(&str, i64); 3] = [("hello_interval_ms", 60), ("director_lost_after_ms", 240), ("lease_ms", 2_400)];
-/// The product's own.
+/// The shortest timeouts that a cluster keeps beside other labs.
+const SHORT: [(&str, i64); 3] = [("hello_interval_ms", 60), ("director_lost_after_ms", 240), ("lease_ms", 2_400)];
+/// The product's defaults.
 const LEASE_MS: i64 = 1_500;
 const DIRECTOR_LOST_AFTER_MS: i64 = 80;
 
-/// What measures, alone on a real machine, beside other labs, and on an emulated machine.
+/// The test traffic of a lab that runs alone, beside other labs, and on an emulated machine.
 const PRECISE: Measures = Measures { probe_every: Duration::from_millis(1), transfer_mbit: 8 };
 const SHARING: Measures = Measures { probe_every: Duration::from_millis(5), transfer_mbit: 2 };
 const GENTLE: Measures = Measures { probe_every: Duration::from_millis(20), transfer_mbit: 1 };
 
 const EMULATED_LOAD_RESTS: Duration = Duration::from_millis(200);
 
-/// Whether the labs of this process stand beside others.
+/// Whether the labs of this process run beside others.
 static SHARED: AtomicBool = AtomicBool::new(false);
 
-/// How hard traffic is looked at: this is most of what a lab asks of its machine.
+/// The rate of the test traffic on each watched vNIC.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Measures {
     pub probe_every: Duration,
@@ -72,13 +70,13 @@ pub fn patience(usual: Duration) -> Duration {
     usual * PATIENCE
 }
 
-/// The rest between two questions, or a limit of real time.
+/// Lengthens a polling interval or a time limit on a shared or emulated machine.
 pub fn pace(usual: Duration) -> Duration {
     let shared = SHARED.load(Ordering::Relaxed) && !setting().emulated;
     if shared { usual * SLOWER_BESIDE_OTHERS } else { setting().pace(usual) }
 }
 
-/// From now on the labs of this process leave the machine room for others.
+/// Makes all later labs of this process use less CPU time, because they run beside others.
 pub fn share() {
     SHARED.store(true, Ordering::Relaxed);
 }
@@ -91,35 +89,53 @@ pub fn measures() -> Measures {
     }
 }
 
-/// What every machine's configuration says of time; empty where the defaults are good.
-pub fn timing() -> toml::Table {
-    match (setting().emulated, SHARED.load(Ordering::Relaxed)) {
-        (true, _) => timing_table(&FORGIVING),
-        (false, true) => timing_table(&UNHURRIED),
-        (false, false) => toml::Table::new(),
+/// The failure-detection and lease timeouts of a lab's machines.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Timeouts {
+    /// `Calm` for tests, which share the machine. `Product` for the demo and the benchmarks, which run alone.
+    Default,
+    /// Long enough that a stall of the machine causes no failover.
+    Calm,
+    /// As short as the machine allows, for tests that wait until a fault is detected or a lease has expired.
+    Short,
+    /// The product's defaults, even beside other labs.
+    Product,
+}
+
+impl Timeouts {
+    /// The `[timing]` section of each machine's configuration.
+    pub fn settings(self) -> toml::Table {
+        let settings = self.select(setting().emulated, SHARED.load(Ordering::Relaxed));
+        settings.iter().map(|(key, value)| ((*key).to_owned(), (*value).into())).collect()
+    }
+
+    fn select(self, is_emulated: bool, is_shared: bool) -> &'static [(&'static str, i64)] {
+        match self {
+            Self::Calm => &CALM,
+            Self::Default | Self::Short if is_emulated => &CALM,
+            Self::Default if is_shared => &CALM,
+            Self::Short if is_shared => &SHORT,
+            Self::Default | Self::Short | Self::Product => &[],
+        }
     }
 }
 
-pub(super) fn timing_table(keys: &[(&str, i64)]) -> toml::Table {
-    keys.iter().map(|(key, value)| ((*key).to_owned(), (*value).into())).collect()
-}
-
-/// The lease that [`timing`] gives.
+/// The lease of a lab with [`Timeouts::Short`].
 pub fn lease() -> Duration {
     of_timing("lease_ms", LEASE_MS)
 }
 
-/// For how long a director's thread may not run, with that timing, and go on as if nothing had been.
+/// The longest stall that a director with [`Timeouts::Short`] tolerates.
 pub fn longest_pause() -> Duration {
     of_timing("director_lost_after_ms", DIRECTOR_LOST_AFTER_MS) * 3 / 4
 }
 
 fn of_timing(key: &str, usual: i64) -> Duration {
-    let value = timing().get(key).and_then(toml::Value::as_integer).unwrap_or(usual);
+    let value = Timeouts::Short.settings().get(key).and_then(toml::Value::as_integer).unwrap_or(usual);
     Duration::from_millis(value.unsigned_abs())
 }
 
-/// What a load rests between its turns: on an emulated machine the load alone would leave nothing for those that it is to disturb.
+/// The pause between the rounds of a disk load. Without it, the load would starve the cluster on an emulated machine.
 pub fn load_rest() -> Duration {
     if setting().emulated { EMULATED_LOAD_RESTS } else { Duration::ZERO }
 }
@@ -143,6 +159,15 @@ mod tests {
     fn rails_are_named_by_their_letters() {
         let verbs = |text| Setting::new(text, false).verbs;
         assert_eq!((verbs(""), verbs("B"), verbs("AB")), (vec![], vec![Rail::B], vec![Rail::A, Rail::B]));
+    }
+
+    #[test]
+    fn tests_are_calm_by_default_and_benchmarks_use_the_products_timeouts() {
+        assert_eq!(Timeouts::Default.select(false, true), CALM);
+        assert_eq!(Timeouts::Default.select(false, false), []);
+        assert_eq!(Timeouts::Short.select(false, true), SHORT);
+        assert_eq!(Timeouts::Short.select(true, false), CALM);
+        assert_eq!(Timeouts::Product.select(false, true), []);
     }
 
     #[test]

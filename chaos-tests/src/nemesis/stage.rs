@@ -180,7 +180,7 @@ pub(super) fn layout(plan: &Plan) -> Layout {
     let directors = (1..=plan.directors).map(|number| (format!("d{number}"), DirectorRole::Active)).collect();
     let pair = servers::PAIR.into_iter().filter(|_| plan.includes(SERVER_LOSS));
     let servers = CARD_SERVERS.into_iter().chain([DISK_SERVER, SPARE_SERVER]).chain(pair).map(str::to_owned).collect();
-    let mut jumbo = Layout { directors, servers, full_size_probes: 4, ..Layout::default() };
+    let mut jumbo = Layout { directors, servers, full_size_probes: 4, ..Layout::default().short_timeouts() };
     if plan.includes(outages::MAJORITY_DOWN) {
         jumbo.tcp_timeout_s = LONG_TCP_TIMEOUT_S;
     }

@@ -26,7 +26,7 @@ const BETWEEN_PAUSES: Duration = Duration::from_millis(700);
 
 #[test]
 fn acknowledged_writes_survive_a_minority_and_then_everybody() -> Result<()> {
-    in_lab(Layout::with_servers(0), |lab| {
+    in_lab(Layout::with_servers(0).short_timeouts(), |lab| {
         lab.start_cluster()?;
         let acknowledged = Mutex::new(BTreeSet::new());
         for round in 0..3 {
@@ -109,7 +109,7 @@ fn missing(lab: &Lab, acknowledged: &BTreeSet<String>) -> Result<Vec<String>> {
 /// A leader that hangs for longer than an election takes is deposed while it makes changes. Whoever asked for them hears nothing of that.
 #[test]
 fn a_leader_that_is_deposed_in_the_middle_of_a_call_is_no_error() -> Result<()> {
-    in_lab(Layout::with_servers(0), |lab| {
+    in_lab(Layout::with_servers(0).short_timeouts(), |lab| {
         lab.start_cluster()?;
         let stop = AtomicBool::new(false);
         let names = lab.layout.director_names();
@@ -162,7 +162,7 @@ fn pause_leaders(lab: &Lab) -> Result<BTreeSet<String>> {
 
 #[test]
 fn a_repeated_call_acts_once_whoever_answers_it() -> Result<()> {
-    in_lab(Layout::with_servers(0), |lab| {
+    in_lab(Layout::with_servers(0).short_timeouts(), |lab| {
         lab.start_cluster()?;
         let first = create(&lab.api("d1")?)?;
         ensure!(!first.replayed, "the first call was taken for a repetition");

@@ -9,7 +9,7 @@ use crate::harness::in_lab;
 
 #[test]
 fn a_guarantee_that_does_not_fit_is_refused_and_after_a_loss_suspended() -> Result<()> {
-    in_lab(Layout::with_servers(1).calm(), |lab| {
+    in_lab(Layout::with_servers(1), |lab| {
         let leader = lab.start_cluster()?.leader()?;
         let (cli, other) = (lab.cli(&leader)?, lab.layout.another_director(&leader)?);
         cli.run(&format!("lan create prod --uplink {leader}=lan0 --uplink {other}=lan0"))?;

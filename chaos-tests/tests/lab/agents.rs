@@ -15,7 +15,7 @@ const DONE_WITHIN: Duration = Duration::from_secs(5);
 
 #[test]
 fn a_restarted_agent_makes_the_same_devices_again() -> Result<()> {
-    with_cards(Layout::one_director(1), &["s1"], |lab, cards| {
+    with_cards(Layout::one_director(1).short_timeouts(), &["s1"], |lab, cards| {
         for power in [false, true] {
             if power {
                 lab.power_cut("s1")?;
@@ -33,7 +33,7 @@ fn a_restarted_agent_makes_the_same_devices_again() -> Result<()> {
 /// It cannot write what it follows: its adapters move all the same, and it is told.
 #[test]
 fn an_agent_whose_disk_fails_goes_on() -> Result<()> {
-    with_traffic(Layout::with_servers(1), &["s1"], |scenario| {
+    with_traffic(Layout::with_servers(1).short_timeouts(), &["s1"], |scenario| {
         let state_dir = scenario.lab.run_dir().join("s1");
         let away = state_dir.with_extension("away");
         std::fs::rename(&state_dir, &away)?;
@@ -65,7 +65,7 @@ fn devices_follow_the_profile() -> Result<()> {
 
 #[test]
 fn an_agent_goes_on_while_directors_come_and_go() -> Result<()> {
-    with_cards(Layout::with_servers(1), &["s1"], |lab, cards| {
+    with_cards(Layout::with_servers(1).short_timeouts(), &["s1"], |lab, cards| {
         for director in lab.layout.director_names() {
             lab.power_cut(&director)?;
             ping(lab, &cards[0].address.to_string()).with_context(|| format!("without {director}"))?;

@@ -15,7 +15,7 @@ use crate::steps::{lose_store, replace, same_vnics_in_later_epochs, says};
 
 #[test]
 fn a_cluster_is_restored_from_a_backup() -> Result<()> {
-    with_traffic(Layout::with_servers(2), &["s1"], |scenario| {
+    with_traffic(Layout::with_servers(2).short_timeouts(), &["s1"], |scenario| {
         let before = scenario.cli()?.wait_for_homes(ELECTS_WITHIN)?;
         let lab = &mut scenario.lab;
         let (names, file) = (lab.layout.director_names(), lab.run_dir().join("backup"));
@@ -71,7 +71,7 @@ fn a_cluster_is_restored_from_a_backup() -> Result<()> {
 #[test]
 #[ignore = "a variant of a recovery procedure: `make test-long` runs it"]
 fn a_director_that_was_replaced_after_the_backup_is_replaced_once_more() -> Result<()> {
-    with_traffic(Layout::with_servers(1), &["s1"], |scenario| {
+    with_traffic(Layout::with_servers(1).short_timeouts(), &["s1"], |scenario| {
         let lab = &mut scenario.lab;
         let (names, file) = (lab.layout.director_names(), lab.run_dir().join("backup").display().to_string());
         let (cli, config) = (lab.cli("d1")?, lab.run_dir().join("d1.toml").display().to_string());

@@ -27,7 +27,7 @@ fn a_container_borrows_a_vnic() -> Result<()> {
 
 #[test]
 fn the_network_configuration_is_applied_or_refused() -> Result<()> {
-    with_vnic(Layout::one_director(1), |lab| {
+    with_vnic(Layout::one_director(1).short_timeouts(), |lab| {
         let container = container(lab, "options")?;
         for (code, key, value) in [
             (2, "runtimeConfig", json!({ "ips": ["10.70.0.20/24", "10.70.0.21/24"] })),
@@ -58,14 +58,16 @@ fn the_network_configuration_is_applied_or_refused() -> Result<()> {
 #[test]
 #[ignore = "takes a minute"]
 fn faults_are_survived_with_both_datapaths() -> Result<()> {
-    [Layout::with_servers(2), Layout::with_servers(2).in_user_space()].into_iter().try_for_each(|layout| {
-        with_vnic(layout, |lab| {
-            add_check_and_delete(lab)?;
-            del_finds_a_namespace_without_a_path(lab)?;
-            the_vnic_returns_without_del(lab)?;
-            the_container_keeps_the_vnic_until_the_profile_leaves(lab)
+    [Layout::with_servers(2).short_timeouts(), Layout::with_servers(2).in_user_space().short_timeouts()]
+        .into_iter()
+        .try_for_each(|layout| {
+            with_vnic(layout, |lab| {
+                add_check_and_delete(lab)?;
+                del_finds_a_namespace_without_a_path(lab)?;
+                the_vnic_returns_without_del(lab)?;
+                the_container_keeps_the_vnic_until_the_profile_leaves(lab)
+            })
         })
-    })
 }
 
 #[test]
@@ -76,7 +78,7 @@ fn cnitool_and_podman_use_the_plugin() -> Result<()> {
         let install = "PATH=$PATH:/usr/local/go/bin go install github.com/containernetworking/cni/cnitool@v1.1.2";
         shell::run(Command::new("sh").args(["-c", install]).env("GOBIN", tools))?;
     }
-    with_vnic(Layout::with_servers(1).calm(), |lab| {
+    with_vnic(Layout::with_servers(1), |lab| {
         // Unlike `ip netns exec`, this keeps /sys/fs/cgroup.
         let mut script = Command::new("nsenter");
         script.arg(format!("--net={}", path(lab.namespace("s1")?)));

@@ -24,7 +24,7 @@ const MOVED_WITHIN: Duration = Duration::from_secs(40);
 
 #[test]
 fn a_copy_gets_nothing_of_the_server_and_says_the_way_out() -> Result<()> {
-    with_cards(Layout::with_servers(2), &["s1"], |lab, _| {
+    with_cards(Layout::with_servers(2).short_timeouts(), &["s1"], |lab, _| {
         let cli = lab.any_cli()?;
         let own = rails_of(&cli.json("server show s1")?);
         let there = rails_of(&cli.json("server show s2")?);
@@ -64,7 +64,7 @@ fn a_copy_gets_nothing_of_the_server_and_says_the_way_out() -> Result<()> {
 
 #[test]
 fn a_machine_that_was_replaced_does_not_take_the_name_again() -> Result<()> {
-    with_cards(Layout::one_director(2), &["s1"], |lab, cards| {
+    with_cards(Layout::one_director(2).short_timeouts(), &["s1"], |lab, cards| {
         let cli = lab.any_cli()?;
         let there = rails_of(&cli.json("server show s2")?);
         lab.kill(COPY)?;
@@ -87,7 +87,7 @@ fn a_machine_that_was_replaced_does_not_take_the_name_again() -> Result<()> {
 
 #[test]
 fn a_server_whose_addresses_were_changed_is_known_again() -> Result<()> {
-    with_cards(Layout::one_director(1), &["s1"], |lab, _| {
+    with_cards(Layout::one_director(1).short_timeouts(), &["s1"], |lab, _| {
         let cli = lab.any_cli()?;
         let moved = ["10.71.1.199", "10.72.1.199"].map(str::to_owned);
         let addresses = |lab: &Lab, verb: &str, [a, b]: &[String; 2]| {

@@ -24,7 +24,7 @@ const CALLS_MISSED_WITHIN: Duration = Duration::from_secs(10);
 
 #[test]
 fn it_stops_when_its_lease_ends_and_says_so() -> Result<()> {
-    with_traffic(Layout::with_servers(3), &["s1", "s2", "s3"], |scenario| {
+    with_traffic(Layout::with_servers(3).short_timeouts(), &["s1", "s2", "s3"], |scenario| {
         let cut_off = scenario.first_home()?;
         let names = scenario.lab.layout.director_names();
         let others: Vec<&str> = names.iter().filter(|name| **name != cut_off).map(String::as_str).collect();
@@ -53,7 +53,7 @@ fn it_stops_when_its_lease_ends_and_says_so() -> Result<()> {
 
 #[test]
 fn one_that_hangs_and_wakes_up_sends_nothing_old() -> Result<()> {
-    with_traffic(Layout::with_servers(3), &["s1", "s2", "s3"], |scenario| {
+    with_traffic(Layout::with_servers(3).short_timeouts(), &["s1", "s2", "s3"], |scenario| {
         for _ in 0..3 {
             let hangs = scenario.first_home()?;
             let at = clock::now();
@@ -85,7 +85,7 @@ fn one_whose_firewall_drops_all_connections_gives_its_adapters_away() -> Result<
 /// It calls the others, which follow it, and none of them can call it: they would get no lease, and bring it no changes.
 #[test]
 fn a_leader_whose_firewall_drops_calls_gives_the_leadership_away() -> Result<()> {
-    with_traffic(Layout::with_servers(1), &["s1"], |scenario| {
+    with_traffic(Layout::with_servers(1).short_timeouts(), &["s1"], |scenario| {
         let names = scenario.lab.layout.director_names();
         let (walled, other) = (&names[0], &names[1]);
         let cli = scenario.lab.cli(other)?;
@@ -103,7 +103,7 @@ fn a_leader_whose_firewall_drops_calls_gives_the_leadership_away() -> Result<()>
 /// Nobody calls the leader there either, and whoever led in its place would reach nobody.
 #[test]
 fn a_leader_of_directors_that_can_call_nobody_leads_on() -> Result<()> {
-    with_traffic(Layout::with_servers(1).calm(), &["s1"], |scenario| {
+    with_traffic(Layout::with_servers(1), &["s1"], |scenario| {
         let names = scenario.lab.layout.director_names();
         let (leader, others) = (&names[0], &names[1..]);
         let cli = scenario.lab.cli(leader)?;
@@ -122,7 +122,7 @@ fn a_leader_of_directors_that_can_call_nobody_leads_on() -> Result<()> {
 /// It hears everybody, and gets no changes: whoever believed that its vote counts would stop the cluster by stopping another one.
 #[test]
 fn one_that_its_leader_cannot_call_does_not_count() -> Result<()> {
-    with_traffic(Layout::with_servers(1), &["s1"], |scenario| {
+    with_traffic(Layout::with_servers(1).short_timeouts(), &["s1"], |scenario| {
         let names = scenario.lab.layout.director_names();
         let (leader, cli) = (&names[0], scenario.lab.cli(&names[1])?);
         let may_be_lost = |count: u64| {
@@ -147,7 +147,7 @@ fn one_that_its_leader_cannot_call_does_not_count() -> Result<()> {
 
 /// Hellos pass.
 fn behind_a_firewall(hooks: &[&str]) -> Result<()> {
-    with_traffic(Layout::with_servers(1), &["s1"], |scenario| {
+    with_traffic(Layout::with_servers(1).short_timeouts(), &["s1"], |scenario| {
         let walled = scenario.first_home()?;
         let other = scenario.lab.layout.another_director(&walled)?;
         let cli = scenario.lab.cli(&other)?;

@@ -26,7 +26,7 @@ const WAY_BACK: [&str; 6] =
 
 #[test]
 fn a_damaged_store_is_refused_and_the_way_back_works() -> Result<()> {
-    with_traffic(Layout::with_servers(2), &["s1", "s2"], |scenario| {
+    with_traffic(Layout::with_servers(2).short_timeouts(), &["s1", "s2"], |scenario| {
         let cli = scenario.lab.cli("d1")?;
         let mut written = write_pools(&cli, "before")?;
         scenario.lab.power_cut(VICTIM)?;
@@ -62,7 +62,7 @@ fn a_damaged_store_is_refused_and_the_way_back_works() -> Result<()> {
 #[test]
 fn a_director_that_starts_on_a_full_disk_has_its_state_when_there_is_room() -> Result<()> {
     let small_disk = Some((VICTIM.to_owned(), SMALL_DISK));
-    with_traffic(Layout { small_disk, ..Layout::with_servers(1) }, &["s1"], |scenario| {
+    with_traffic(Layout { small_disk, ..Layout::with_servers(1).short_timeouts() }, &["s1"], |scenario| {
         let cli = scenario.lab.cli("d1")?;
         let written = write_pools(&cli, "before")?;
         let filler = scenario.lab.run_dir().join(VICTIM).join("filler");

@@ -13,7 +13,7 @@ const SECRET: &str = "a-secret-of-the-test";
 
 #[test]
 fn doctor_finds_a_firewall_and_a_low_mtu_and_the_bundle_has_no_secrets() -> Result<()> {
-    in_lab(Layout::of(&[("d1", DirectorRole::Active)], 1).calm(), |lab| {
+    in_lab(Layout::of(&[("d1", DirectorRole::Active)], 1), |lab| {
         let cli = lab.start_cluster()?;
         let directory = lab.run_dir().display();
         let doctor = format!("{} doctor --config {directory}/s1.toml", cli.program().display());
@@ -40,7 +40,7 @@ fn doctor_finds_a_firewall_and_a_low_mtu_and_the_bundle_has_no_secrets() -> Resu
 
 #[test]
 fn the_production_checks_notice_a_single_director_and_stopped_processes() -> Result<()> {
-    in_lab(Layout::of(&[("d1", DirectorRole::Active)], 1).calm(), |lab| {
+    in_lab(Layout::of(&[("d1", DirectorRole::Active)], 1), |lab| {
         let cli = lab.start_cluster()?;
         cli.run_all(network_lines())?;
         let doctor = format!("doctor --production --config {}/d1.toml", lab.run_dir().display());

@@ -11,6 +11,7 @@ use twinrail_lab::layout::{ECHO_PORT, LAN_HOST};
 use twinrail_lab::measure::clock::{self, Nanos};
 use twinrail_lab::probes::RunningProber;
 use twinrail_lab::scenario::{AFTERMATH, eventually};
+use twinrail_lab::setting::Timeouts;
 use twinrail_lab::{Lab, Layout};
 use twinrail_proto::domain::{AdapterId, Epoch};
 
@@ -33,7 +34,7 @@ struct Outcome {
 
 #[test]
 fn a_vnic_switches_ahead_of_the_commit_and_loses_few_probes() -> Result<()> {
-    let layout = Layout { default_timing: true, ..Layout::with_servers(1) };
+    let layout = Layout { timeouts: Timeouts::Product, ..Layout::with_servers(1) };
     with_cards(layout, &["s1"], |lab, cards| {
         let card = &cards[0];
         let target = SocketAddr::from((LAN_HOST, ECHO_PORT));

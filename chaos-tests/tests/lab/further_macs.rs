@@ -17,14 +17,12 @@ const ADDRESS: &str = "10.70.0.9";
 
 #[test]
 fn in_the_kernel() -> Result<()> {
-    with_cards(Layout::with_servers(1).calm(), &["s1"], |lab, _| {
-        lab.wait_for_kernel("web-1").and_then(|()| follow(lab))
-    })
+    with_cards(Layout::with_servers(1), &["s1"], |lab, _| lab.wait_for_kernel("web-1").and_then(|()| follow(lab)))
 }
 
 #[test]
 fn in_user_space() -> Result<()> {
-    with_cards(Layout::with_servers(1).in_user_space(), &["s1"], |lab, _| follow(lab))
+    with_cards(Layout::with_servers(1).in_user_space().short_timeouts(), &["s1"], |lab, _| follow(lab))
 }
 
 fn follow(lab: &mut Lab) -> Result<()> {

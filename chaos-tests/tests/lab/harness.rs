@@ -33,10 +33,10 @@ pub fn with_disk(layout: Layout, test: impl FnOnce(&mut Storage) -> Result<()>) 
     Storage::deployed(layout, None, &[(1, 16)])?.check(test)
 }
 
-/// A cluster with this number of servers and an array, ready for [`web::Site::create`].
+/// A cluster with this number of servers, an array and short timeouts, ready for [`web::Site::create`].
 pub fn for_sites(servers: u8, test: impl FnOnce(&mut Lab, &Cli, &mut Array) -> Result<()>) -> Result<()> {
     let servers = Layout::of(&[], servers).servers;
-    for_sites_in(Layout { servers, ..Layout::default() }, test)
+    for_sites_in(Layout { servers, ..Layout::default().short_timeouts() }, test)
 }
 
 /// The same with the directors and servers of a layout.

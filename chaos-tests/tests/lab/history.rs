@@ -20,7 +20,7 @@ const FIRST_READING: Duration = Duration::from_secs(2);
 
 #[test]
 fn the_history_outlasts_the_home_and_marks_the_failover() -> Result<()> {
-    with_disk(Layout::with_servers(1), |storage| {
+    with_disk(Layout::with_servers(1).short_timeouts(), |storage| {
         let cli = storage.cli()?;
         let lab = &mut storage.lab;
         std::thread::sleep(FIRST_READING);

@@ -14,7 +14,7 @@ const PATIENCE: Duration = Duration::from_secs(10);
 
 #[test]
 fn a_profile_is_deployed_when_its_server_has_the_devices() -> Result<()> {
-    with_cards(Layout::one_director(3), &["s1"], |lab, _| {
+    with_cards(Layout::one_director(3).short_timeouts(), &["s1"], |lab, _| {
         let cli = lab.any_cli()?;
         lab.namespace("s2")?.script("ip link add taken type bridge")?;
         cli.run("profile create odd --vnic taken,lan=prod,mac-pool=macs --vnic eth5,lan=prod,mac-pool=macs")?;
@@ -79,7 +79,7 @@ fn an_adapter_whose_lan_has_no_port_is_named_by_every_command() -> Result<()> {
 
 #[test]
 fn a_director_is_drained_when_it_is_empty() -> Result<()> {
-    with_cards(Layout::with_servers(3).calm(), &["s1", "s2", "s3"], |lab, _| {
+    with_cards(Layout::with_servers(3), &["s1", "s2", "s3"], |lab, _| {
         let cli = lab.any_cli()?;
         let leader = cli.leader()?;
         let carried = carried_by(&cli, &leader)?;

@@ -16,7 +16,8 @@ const SEEN_WITHIN: Duration = Duration::from_secs(5);
 
 #[test]
 fn traffic_over_ipv6_rails_survives_a_director_and_a_rail() -> Result<()> {
-    let mut layout = Layout { rail_family: RailFamily::V6, full_size_probes: 1, ..Layout::default().plain() };
+    let mut layout =
+        Layout { rail_family: RailFamily::V6, full_size_probes: 1, ..Layout::default().plain().short_timeouts() };
     layout.director_extra = "[listen]\napi = \"[::]:7400\"\n".parse().context("no TOML")?;
     with_traffic(layout, &["s1", "s2"], |scenario| {
         scenario.lab.wait_for_kernel("web-1")?;

@@ -56,7 +56,7 @@ fn user_space_switches_ahead_of_the_commit() -> Result<()> {
 }
 
 fn switch_ahead(layout: Layout, wait_for_datapath: fn(&Lab) -> Result<()>) -> Result<()> {
-    with_traffic(layout.calm(), &["s1"], |scenario| {
+    with_traffic(layout, &["s1"], |scenario| {
         wait_for_datapath(&scenario.lab)?;
         let home = scenario.first_home()?;
         let second = scenario.lab.layout.another_director(&home)?;
@@ -74,7 +74,7 @@ fn switch_ahead(layout: Layout, wait_for_datapath: fn(&Lab) -> Result<()>) -> Re
 
 #[test]
 fn the_kernel_forwards_and_fails_over_on_ipoib() -> Result<()> {
-    with_traffic(Layout::with_servers(1).ipoib().calm(), &["s1"], |scenario| {
+    with_traffic(Layout::with_servers(1).ipoib(), &["s1"], |scenario| {
         let link = scenario.lab.namespace("s1")?.script("ip link show railA")?;
         ensure!(link.contains("link/infiniband") && link.contains("mtu 2044"), "{link}");
         scenario.lab.wait_for_kernel("web-1")?;
@@ -88,7 +88,7 @@ fn the_kernel_forwards_and_fails_over_on_ipoib() -> Result<()> {
 
 #[test]
 fn a_profile_leaves_a_dead_agent_whose_kernel_still_sends() -> Result<()> {
-    with_cards(Layout::with_servers(2), &["s1"], |lab, cards| {
+    with_cards(Layout::with_servers(2).short_timeouts(), &["s1"], |lab, cards| {
         lab.wait_for_kernel("web-1")?;
         lab.kill("s1")?;
         ping(lab, &cards[0])?;
@@ -107,7 +107,7 @@ fn a_profile_leaves_a_dead_agent_whose_kernel_still_sends() -> Result<()> {
 
 #[test]
 fn a_drain_names_the_vnics_of_a_dead_agent_and_goes_on_carrying_them() -> Result<()> {
-    with_cards(Layout::with_servers(1).calm(), &["s1"], |lab, cards| {
+    with_cards(Layout::with_servers(1), &["s1"], |lab, cards| {
         lab.wait_for_kernel("web-1")?;
         let cli = lab.any_cli()?;
         let home = cli.vnic("web-1", "eth0")?.home().to_owned();
@@ -125,7 +125,7 @@ fn a_drain_names_the_vnics_of_a_dead_agent_and_goes_on_carrying_them() -> Result
 
 #[test]
 fn leave_removes_what_a_stopped_agent_has_left() -> Result<()> {
-    with_cards(Layout::one_director(1), &["s1"], |lab, _| {
+    with_cards(Layout::one_director(1).short_timeouts(), &["s1"], |lab, _| {
         let cli = lab.cli("s1")?;
         cli.must_fail("server leave", "an agent is running on this machine; stop it first")?;
         lab.stop("s1")?;
@@ -141,7 +141,7 @@ fn leave_removes_what_a_stopped_agent_has_left() -> Result<()> {
 #[test]
 fn machines_that_carry_in_user_space_mix_with_others_and_say_why() -> Result<()> {
     let user = |file: &mut toml::Table| _ = file.insert("carrier".into(), "user".into());
-    in_lab(Layout::with_servers(2), |lab| {
+    in_lab(Layout::with_servers(2).short_timeouts(), |lab| {
         let cards = Scenario::deploy_in(lab, &["s1", "s2"])?;
         for machine in ["d3", "s2"] {
             lab.stop(machine)?;

@@ -16,7 +16,7 @@ const NOTICED_WITHIN: Duration = Duration::from_secs(5);
 
 #[test]
 fn directors_are_removed_down_to_the_last() -> Result<()> {
-    with_traffic(Layout::with_servers(1), &["s1"], |scenario| {
+    with_traffic(Layout::with_servers(1).short_timeouts(), &["s1"], |scenario| {
         let cli = scenario.lab.cli("d1")?;
         cli.run("director transfer-leadership d2")?;
         scenario.lab.power_cut("d3")?;
@@ -40,7 +40,7 @@ fn directors_are_removed_down_to_the_last() -> Result<()> {
 
 #[test]
 fn a_director_is_removed_although_the_lease_is_longer_than_the_default_timeout() -> Result<()> {
-    in_lab(Layout::with_servers(0), |lab| {
+    in_lab(Layout::with_servers(0).short_timeouts(), |lab| {
         lab.start_cluster()?;
         let cli = with_long_lease(lab)?;
         cli.run("director remove d3")?;
@@ -51,7 +51,7 @@ fn a_director_is_removed_although_the_lease_is_longer_than_the_default_timeout()
 #[test]
 #[ignore = "waits for two long leases: `make test-long` runs it"]
 fn a_long_lease_fails_neither_an_abandoned_removal_nor_a_move() -> Result<()> {
-    with_cards(Layout::with_servers(2), &["s1"], |lab, _| {
+    with_cards(Layout::with_servers(2).short_timeouts(), &["s1"], |lab, _| {
         let cli = with_long_lease(lab)?;
         lab.power_cut("d2")?;
         cli.run("profile move web-1 --server s2")?;
@@ -83,7 +83,7 @@ fn was_revoked_once(lab: &Lab) -> Result<()> {
 #[test]
 #[ignore = "a variant of adding and removing directors: `make test-long` runs it"]
 fn a_director_without_its_store_is_no_reason_to_let_another_one_go() -> Result<()> {
-    with_traffic(Layout::with_servers(1), &["s1"], |scenario| {
+    with_traffic(Layout::with_servers(1).short_timeouts(), &["s1"], |scenario| {
         let cli = scenario.lab.cli("d1")?;
         cli.run("director transfer-leadership d1")?;
         lose_store(&mut scenario.lab, "d2")?;
@@ -102,7 +102,7 @@ fn a_director_without_its_store_is_no_reason_to_let_another_one_go() -> Result<(
 #[test]
 #[ignore = "a variant of a recovery procedure: `make test-long` runs it"]
 fn the_founder_that_is_set_back_to_when_it_was_alone_joins_the_others() -> Result<()> {
-    in_lab(Layout::with_servers(0), |lab| {
+    in_lab(Layout::with_servers(0).short_timeouts(), |lab| {
         let start_alone = |lab: &mut Lab| {
             lab.start_with("d1", |file| {
                 let all = file["directors"].as_array().cloned().unwrap_or_default();
@@ -137,7 +137,7 @@ fn the_founder_that_is_set_back_to_when_it_was_alone_joins_the_others() -> Resul
 #[test]
 #[ignore = "a variant of adding and removing directors: `make test-long` runs it"]
 fn a_director_that_is_added_and_not_started_stands_in_nobodys_way() -> Result<()> {
-    with_traffic(Layout::with_servers(1), &["s1"], |scenario| {
+    with_traffic(Layout::with_servers(1).short_timeouts(), &["s1"], |scenario| {
         let cli = scenario.cli()?;
         cli.run("director add d4 --id 4 --rail-a 10.71.1.99 --rail-b 10.72.1.99 --api 10.71.1.99")?;
         let lost = scenario.first_home()?;

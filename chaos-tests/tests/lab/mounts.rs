@@ -20,7 +20,7 @@ const XFS_BYTES: u64 = 300 << 20;
 
 #[test]
 fn a_disk_has_one_writer() -> Result<()> {
-    for_sites(2, |lab, cli, array| {
+    for_sites_in(Layout::with_servers(2), |lab, cli, array| {
         add_san(cli, array, "twice", &[(1, 16 << 20)])?;
         on_host("mkfs.ext4 -q $0", &array.medium("twice", 1))?;
         for profile in ["a", "b"] {
@@ -53,7 +53,7 @@ fn a_disk_has_one_writer() -> Result<()> {
 
 #[test]
 fn a_read_only_mount_writes_nothing_and_failures_name_their_cause() -> Result<()> {
-    for_sites_in(Layout::one_director(2), |lab, cli, array| {
+    for_sites_in(Layout::one_director(2).short_timeouts(), |lab, cli, array| {
         let sizes = [(1, 16 << 20), (2, XFS_BYTES), (3, XFS_BYTES), (4, 16 << 20)];
         add_san(cli, array, "disks", &sizes)?;
         let [ext4, xfs, clone, broken] = sizes.map(|(lun, _)| array.medium("disks", lun));

@@ -21,7 +21,7 @@ fn reports(cli: &Cli, line: &str, reason: &str, words: &str) -> Result<()> {
 
 #[test]
 fn a_disk_avoids_a_switch_without_jumbo_frames() -> Result<()> {
-    with_disk(Layout::one_director(1), |storage| {
+    with_disk(Layout::one_director(1).short_timeouts(), |storage| {
         let (cli, lab) = (storage.cli()?, &storage.lab);
         let disk = nbd(&lab.export(&cli, 1)?);
         lab.fabric.script("ip link set s1-railA mtu 1500")?;
@@ -39,7 +39,7 @@ fn a_disk_avoids_a_switch_without_jumbo_frames() -> Result<()> {
 
 #[test]
 fn a_cluster_starts_and_forwards_although_no_switch_has_jumbo_frames() -> Result<()> {
-    in_lab(Layout::with_servers(1), |lab| {
+    in_lab(Layout::with_servers(1).short_timeouts(), |lab| {
         lab.fabric.script("cd /sys/class/net; for port in *-rail?; do ip link set $port mtu 1500; done")?;
         let cards = Scenario::deploy_in(lab, &["s1"])?;
         reports(&lab.any_cli()?, "cluster show", "REASON_PATH_MTU_TOO_LOW", "rail B drops")?;
@@ -55,7 +55,7 @@ fn a_cluster_starts_and_forwards_although_no_switch_has_jumbo_frames() -> Result
 
 #[test]
 fn problems_of_lan_ports_and_a_missing_rail_address_are_reported() -> Result<()> {
-    with_cards(Layout::with_servers(1).calm(), &["s1"], |lab, _| {
+    with_cards(Layout::with_servers(1), &["s1"], |lab, _| {
         let home = lab.any_cli()?.vnic("web-1", "eth0")?.home().to_owned();
         let cli = lab.cli(&lab.layout.another_director(&home)?)?;
         let healthy = cli.json("cluster show")?.to_string();

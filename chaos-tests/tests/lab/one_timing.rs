@@ -17,7 +17,7 @@ use crate::harness::{in_lab, with_traffic};
 
 #[test]
 fn a_longer_lease_in_one_file_gives_no_mac_to_two_servers() -> Result<()> {
-    with_traffic(Layout::with_servers(2), &["s1"], |scenario| {
+    with_traffic(Layout::with_servers(2).short_timeouts(), &["s1"], |scenario| {
         let names = scenario.lab.layout.director_names();
         let leader = scenario.cli()?.leader()?;
         let odd = scenario.lab.layout.another_director(&leader)?;
@@ -53,10 +53,11 @@ fn a_longer_lease_in_one_file_gives_no_mac_to_two_servers() -> Result<()> {
 
 #[test]
 fn the_timing_changes_for_all_while_traffic_flows() -> Result<()> {
-    with_traffic(Layout::with_servers(1), &["s1"], |scenario| {
+    with_traffic(Layout::with_servers(1).short_timeouts(), &["s1"], |scenario| {
         let (cli, homes) = (scenario.cli()?, scenario.homes()?);
         let from = clock::now();
-        let in_files = |key| format!("0.{:03}s", setting::timing()[key].as_integer().expect("milliseconds"));
+        let in_files =
+            |key| format!("0.{:03}s", setting::Timeouts::Short.settings()[key].as_integer().expect("milliseconds"));
         let (hello, lost) = (in_files("hello_interval_ms"), in_files("director_lost_after_ms"));
         for (hello, lost, lease) in [("0.100s", "0.800s", "8s"), (&hello, &lost, "2.400s")] {
             // What was before is heeded for ten seconds: the second change comes when the first holds alone.
@@ -85,7 +86,7 @@ fn the_timing_changes_for_all_while_traffic_flows() -> Result<()> {
 /// The follower has not yet applied the change to 3 s, so in its own state the change back to 10 s looks like no change.
 #[test]
 fn an_update_through_a_lagging_follower_is_not_lost() -> Result<()> {
-    in_lab(Layout::default(), |lab| {
+    in_lab(Layout::default().short_timeouts(), |lab| {
         let leader = lab.start_directors()?.leader()?;
         let follower = lab.layout.another_director(&leader)?;
         let at_leader = lab.api(&leader)?;

@@ -24,7 +24,7 @@ const LOOKS_WITHIN: Duration = Duration::from_millis(2_500);
 
 #[test]
 fn a_director_that_was_set_back_is_caught_up_and_may_lead() -> Result<()> {
-    with_traffic(Layout::with_servers(1).calm(), &["s1"], |scenario| {
+    with_traffic(Layout::with_servers(1), &["s1"], |scenario| {
         let lab = &mut scenario.lab;
         let (cli, victim) = bystander(lab)?;
         let mut written = write_pools(&cli, "before")?;
@@ -53,7 +53,7 @@ fn a_director_that_was_set_back_is_caught_up_and_may_lead() -> Result<()> {
 #[ignore = "a variant of a recovery procedure: `make test-long` runs it"]
 fn a_director_whose_memory_was_set_back_starts_anew() -> Result<()> {
     // Open, because the test forges a hello.
-    with_traffic(Layout { secure: false, ..Layout::with_servers(1) }, &["s1"], |scenario| {
+    with_traffic(Layout { secure: false, ..Layout::with_servers(1).short_timeouts() }, &["s1"], |scenario| {
         let lab = &mut scenario.lab;
         let (cli, victim) = bystander(lab)?;
         let (leader, names) = (cli.leader()?, lab.layout.director_names());
@@ -90,7 +90,7 @@ fn remember_more(own: Ipv4Addr, director: Ipv4Addr) -> Result<()> {
 #[test]
 #[ignore = "five partitions in a row: `make test-long` runs it"]
 fn a_leader_that_was_cut_off_is_not_taken_for_an_older_copy() -> Result<()> {
-    with_traffic(Layout::with_servers(1), &["s1"], |scenario| {
+    with_traffic(Layout::with_servers(1).short_timeouts(), &["s1"], |scenario| {
         // It takes chance: the former leader has to be heard before its successor.
         for round in 0..5 {
             cut_the_leader_off(&scenario.lab, round)?;
@@ -143,7 +143,8 @@ fn a_leader_whose_successor_does_not_take_over_leads_on() -> Result<()> {
     let slow: toml::Table =
         "timing = { hello_interval_ms = 250, missed_hellos = 10, director_lost_after_ms = 2500, lease_ms = 25000 }"
             .parse()?;
-    let layout = Layout { director_extra: slow.clone(), server_extra: slow, ..Layout::with_servers(1) };
+    let layout =
+        Layout { director_extra: slow.clone(), server_extra: slow, ..Layout::with_servers(1).short_timeouts() };
     with_traffic(layout, &["s1"], |scenario| {
         let (cli, successor) = bystander(&scenario.lab)?;
         let leader = cli.leader()?;
@@ -161,7 +162,7 @@ fn a_leader_whose_successor_does_not_take_over_leads_on() -> Result<()> {
 #[test]
 #[ignore = "a variant of a recovery procedure: `make test-long` runs it"]
 fn a_vote_that_does_not_count_is_not_shown_as_one() -> Result<()> {
-    with_traffic(Layout::with_servers(1), &["s1"], |scenario| {
+    with_traffic(Layout::with_servers(1).short_timeouts(), &["s1"], |scenario| {
         let lab = &mut scenario.lab;
         let (cli, anew) = bystander(lab)?;
         cli.wait_until("cluster show", ELECTS_WITHIN, |cluster| cluster["lossesTolerated"] == 1)?;

@@ -97,7 +97,7 @@ fn has_address(lab: &Lab, site: &Site) -> Result<bool> {
 #[ignore = "it needs the module softdog: `make test-guest TRIAL=permits` runs it"]
 fn the_watchdog_resets_a_server_whose_agent_hangs() -> Result<()> {
     const PERMIT: Duration = Duration::from_secs(40);
-    in_lab(Layout::with_servers(1), |lab| {
+    in_lab(Layout::with_servers(1).short_timeouts(), |lab| {
         lab.script("s1", "modprobe softdog soft_noboot=1")?;
         let device = lab.script("s1", "basename $(dirname $(grep -l Software /sys/class/watchdog/*/identity))")?;
         let is_armed = |lab: &Lab| {

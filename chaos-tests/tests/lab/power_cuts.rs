@@ -46,7 +46,7 @@ fn a_leader_that_hung_before_its_end_is_replaced() -> Result<()> {
 
 fn replaced_after(end: impl FnOnce(&mut Lab, &str) -> Result<()>) -> Result<()> {
     let patient = "timing = { director_lost_after_ms = 5000, lease_ms = 50000 }".parse()?;
-    let layout = Layout { director_extra: patient, ..Layout::with_servers(0) };
+    let layout = Layout { director_extra: patient, ..Layout::with_servers(0).short_timeouts() };
     in_lab(layout, |lab| {
         let leader = lab.start_directors()?.leader()?;
         end(lab, &leader)?;
@@ -63,7 +63,7 @@ fn replaced_after(end: impl FnOnce(&mut Lab, &str) -> Result<()>) -> Result<()> 
 }
 
 fn live_through(cuts: usize) -> Result<()> {
-    with_traffic(Layout::with_servers(3), &["s1", "s2", "s3"], |scenario| {
+    with_traffic(Layout::with_servers(3).short_timeouts(), &["s1", "s2", "s3"], |scenario| {
         let before = scenario.cli()?.vnics()?;
         let mut gaps = (0..cuts).map(|number| cut(scenario, number % 2 == 0)).collect::<Result<Vec<u64>>>()?;
         gaps.sort_unstable();

@@ -12,7 +12,7 @@ use crate::harness::with_disk;
 
 #[test]
 fn doubtful_changes_are_accepted_with_warnings() -> Result<()> {
-    with_disk(Layout::with_servers(1), |storage| {
+    with_disk(Layout::with_servers(1).short_timeouts(), |storage| {
         let cli = storage.cli()?;
         cli.run_all(network_lines())?;
         ports(&storage.lab, &cli)?;

@@ -36,7 +36,7 @@ fn a_deleted_target_and_a_failed_service_are_outages() -> Result<()> {
 
 #[test]
 fn the_list_outlasts_the_leader_and_the_quorum() -> Result<()> {
-    with_cards(Layout::with_servers(2), &["s1", "s2"], |lab, _| {
+    with_cards(Layout::with_servers(2).short_timeouts(), &["s1", "s2"], |lab, _| {
         let leader = lab.any_cli()?.leader()?;
         let mut others = lab.layout.director_names();
         others.retain(|name| *name != leader);

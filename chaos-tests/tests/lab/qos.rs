@@ -24,7 +24,7 @@ const DONE_WITHIN: Duration = Duration::from_secs(10);
 
 #[test]
 fn a_policy_from_a_template_limits_a_vnic_and_a_vhba_until_it_is_removed() -> Result<()> {
-    in_lab(Layout { san: true, ..Layout::with_servers(1).calm() }, |lab| {
+    in_lab(Layout { san: true, ..Layout::with_servers(1) }, |lab| {
         let cli = lab.start_cluster()?;
         let _array = deploy(lab, &cli)?;
         let card = lab.address_cards(PROFILE, "s1")?.remove(0);
@@ -44,7 +44,7 @@ fn a_policy_from_a_template_limits_a_vnic_and_a_vhba_until_it_is_removed() -> Re
 #[test]
 #[ignore = "needs RDMA: `make test-guest` runs it"]
 fn rdma_clusters_enforce_limits_and_report_that_guarantees_are_not_enforced() -> Result<()> {
-    in_lab(Layout { san: true, ..Layout::of(&[("d1", DirectorRole::Active)], 1) }, |lab| {
+    in_lab(Layout { san: true, ..Layout::of(&[("d1", DirectorRole::Active)], 1).short_timeouts() }, |lab| {
         let cli = lab.start_cluster()?;
         let _array = deploy(lab, &cli)?;
         let card = lab.address_cards(PROFILE, "s1")?.remove(0);

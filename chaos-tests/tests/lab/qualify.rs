@@ -12,7 +12,7 @@ pub fn qualify(options: &str) -> String {
 
 #[test]
 fn a_working_san_passes_and_no_data_is_overwritten_unasked() -> Result<()> {
-    Storage::deployed(Layout::with_servers(1).calm(), None, &[(1, 4), (2, 4)])?.check(|storage| {
+    Storage::deployed(Layout::with_servers(1), None, &[(1, 4), (2, 4)])?.check(|storage| {
         let cli = storage.cli()?;
         cli.must_fail(&qualify("--yes"), "further LUNs (2)")?;
         cli.run(&format!("vhba update {VHBA} --luns 1 --wait"))?;
@@ -40,7 +40,7 @@ fn a_working_san_passes_and_no_data_is_overwritten_unasked() -> Result<()> {
 #[test]
 #[ignore = "takes half a minute: `make test-long` runs it"]
 fn without_a_fence_a_slow_array_does_not_pass() -> Result<()> {
-    let mut layout = Layout { flight_recorder: false, ..Layout::with_servers(1).calm() };
+    let mut layout = Layout { flight_recorder: false, ..Layout::with_servers(1) };
     layout.director_extra.extend("trial.skip_fence = true".parse::<toml::Table>()?);
     Storage::deployed(layout, Some(Slowness::harsh(1)), &[(1, 4)])?
         .check(|storage| storage.cli()?.must_fail(&qualify("--yes"), "takeovers corrupt data").map(drop))

@@ -23,7 +23,7 @@ const WITHIN: Duration = Duration::from_secs(20);
 #[test]
 fn one_director_of_three_keeps_all_traffic() -> Result<()> {
     under_load(
-        Layout::with_servers(1),
+        Layout::with_servers(1).short_timeouts(),
         |_| Ok(()),
         |scenario, load, ()| {
             let home = scenario.cli()?.vhba(VHBA)?.home().to_owned();
@@ -46,7 +46,7 @@ fn one_director_of_three_keeps_all_traffic() -> Result<()> {
 
 #[test]
 fn either_director_of_a_pair_keeps_all_traffic_in_user_space() -> Result<()> {
-    let pair = Layout::of(&[("d1", Active), ("d2", Active)], 1).in_user_space();
+    let pair = Layout::of(&[("d1", Active), ("d2", Active)], 1).in_user_space().short_timeouts();
     under_load(
         pair,
         |_| Ok(()),
@@ -67,7 +67,7 @@ fn traffic_continues_when_two_stores_fail() -> Result<()> {
         let library = sick::compile(lab.run_dir())?;
         ["d1", "d2"].map(|director| lab.make_mortal(director, &library)).into_iter().collect::<Result<Vec<_>>>()
     };
-    under_load(Layout::with_servers(1), prepare, |scenario, load, machines| {
+    under_load(Layout::with_servers(1).short_timeouts(), prepare, |scenario, load, machines| {
         continues(scenario, load, "two stores fail", |lab| {
             machines.iter().try_for_each(|machine| machine.break_disk())?;
             let cli = lab.cli("d3")?;
@@ -80,7 +80,7 @@ fn traffic_continues_when_two_stores_fail() -> Result<()> {
 
 #[test]
 fn without_a_grace_the_server_reports_the_lost_quorum() -> Result<()> {
-    with_cards(Layout::of(&[("d1", Active), ("d2", Active)], 1), &["s1"], |lab, _| {
+    with_cards(Layout::of(&[("d1", Active), ("d2", Active)], 1).short_timeouts(), &["s1"], |lab, _| {
         let on_server = lab.cli("s1")?;
         lab.partition(&["d1"], &["d2"])?;
         on_server.wait_until("server status", WITHIN, |status| {
@@ -93,7 +93,7 @@ fn without_a_grace_the_server_reports_the_lost_quorum() -> Result<()> {
 
 #[test]
 fn a_crashed_service_is_restarted_without_a_quorum() -> Result<()> {
-    let pair = Layout { control_groups: true, ..Layout::of(&[("d1", Active), ("d2", Active)], 1) };
+    let pair = Layout { control_groups: true, ..Layout::of(&[("d1", Active), ("d2", Active)], 1).short_timeouts() };
     for_sites_in(pair, |lab, cli, array| {
         let site = Site::create(cli, array, "shop")?.format()?;
         // Without a spare, it needs no permit, so no director confirms regularly that it may run.
@@ -220,7 +220,8 @@ fn the_old_server_gets_no_grace_after_its_boot(lab: &mut Lab, site: &Site) -> Re
 #[ignore = "takes ten minutes: `make test-long` runs it"]
 fn postgresql_keeps_its_connection_for_ten_minutes_without_a_quorum() -> Result<()> {
     const OUTAGE: Duration = Duration::from_secs(600);
-    let layout = Layout { san: true, applications: true, control_groups: true, ..Layout::with_servers(3) };
+    let layout =
+        Layout { san: true, applications: true, control_groups: true, ..Layout::with_servers(3).short_timeouts() };
     in_lab(layout, |lab| {
         let _array = postgresql::deploy(lab)?;
         let cli = lab.any_cli()?;

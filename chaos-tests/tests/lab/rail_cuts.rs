@@ -39,7 +39,7 @@ fn one_cable_of_a_director_may_go() -> Result<()> {
 
 #[test]
 fn both_cables_of_a_director_may_go() -> Result<()> {
-    with_traffic(Layout::with_servers(2), &["s1", "s2"], |scenario| {
+    with_traffic(Layout::with_servers(2).short_timeouts(), &["s1", "s2"], |scenario| {
         scenario.lose_cables_of_a_home()?;
         scenario.finish_unbroken()?;
         scenario.lab.check_flights().map(drop)
@@ -49,7 +49,7 @@ fn both_cables_of_a_director_may_go() -> Result<()> {
 /// The one that leads is not told by the server itself: the others tell it.
 #[test]
 fn a_server_and_the_leader_may_lose_each_other() -> Result<()> {
-    with_traffic(Layout::with_servers(3).calm(), &["s1", "s2", "s3"], |scenario| {
+    with_traffic(Layout::with_servers(3), &["s1", "s2", "s3"], |scenario| {
         let leader = scenario.cli()?.leader()?;
         let homes = scenario.homes()?;
         let at_leader = scenario.watched.iter().zip(&homes).find(|(_, home)| **home == leader);
@@ -75,7 +75,7 @@ fn a_server_and_the_leader_may_lose_each_other() -> Result<()> {
 
 #[test]
 fn after_the_loss_of_both_rails_homes_are_spread_as_before() -> Result<()> {
-    with_traffic(Layout::with_servers(3), &["s1", "s2", "s3"], |scenario| {
+    with_traffic(Layout::with_servers(3).short_timeouts(), &["s1", "s2", "s3"], |scenario| {
         let homes = scenario.homes()?;
         for _ in 0..3 {
             Rail::ALL.into_iter().try_for_each(|rail| scenario.lab.cut_rail(rail).map(drop))?;
@@ -97,7 +97,7 @@ fn each_rail(
     cut: impl Fn(&Lab, Rail) -> Result<()>,
     restore: impl Fn(&Lab, Rail) -> Result<()>,
 ) -> Result<()> {
-    with_traffic(layout.calm(), &["s1", "s2"], |scenario| {
+    with_traffic(layout, &["s1", "s2"], |scenario| {
         for rail in Rail::ALL {
             let cut = |lab: &Lab| cut(lab, rail).map(|()| std::thread::sleep(MISSED_WITHIN));
             let windows = scenario.without(cut, |lab| restore(lab, rail))?;

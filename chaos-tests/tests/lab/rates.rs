@@ -26,7 +26,7 @@ fn is_about_5_mbps(value: &Value) -> bool {
 
 #[test]
 fn top_and_show_have_the_rate_of_a_vnic_and_a_silent_director_is_named() -> Result<()> {
-    with_cards(Layout::with_servers(1).calm(), &["s1"], |lab, cards| {
+    with_cards(Layout::with_servers(1), &["s1"], |lab, cards| {
         let home = lab.any_cli()?.vnic("web-1", "eth0")?.home().to_owned();
         let cli = lab.cli(&lab.layout.another_director(&home)?)?;
         cli.run("lan update prod --port-speed 20Mbps")?;
@@ -53,7 +53,7 @@ fn top_and_show_have_the_rate_of_a_vnic_and_a_silent_director_is_named() -> Resu
 
 #[test]
 fn a_disk_with_a_deep_queue_keeps_its_limit_and_foreign_qdiscs_are_reported() -> Result<()> {
-    with_disk(Layout::one_director(1).calm(), |storage| {
+    with_disk(Layout::one_director(1), |storage| {
         let (cli, lab, show) = (storage.cli()?, &storage.lab, format!("vhba show {VHBA}"));
         for machine in ["s1", "d1"] {
             lab.namespace(machine)?.script("tc qdisc replace dev railB root handle 1: pfifo")?;

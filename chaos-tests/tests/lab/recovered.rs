@@ -24,7 +24,7 @@ const TIME_TO_ELECT: Duration = Duration::from_secs(6);
 
 /// With a server whose traffic is watched.
 fn watched(test: impl FnOnce(&mut Scenario) -> Result<()>) -> Result<()> {
-    with_traffic(Layout::with_servers(1), &["s1"], test)
+    with_traffic(Layout::with_servers(1).short_timeouts(), &["s1"], test)
 }
 
 fn recover(lab: &Lab, director: &str) -> Result<()> {

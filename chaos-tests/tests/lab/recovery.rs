@@ -138,7 +138,7 @@ fn a_hung_server_is_replaced_but_not_one_without_an_agent() -> Result<()> {
 
 /// The agents find the processes of a script through control groups.
 pub fn monitored(servers: u8) -> Layout {
-    Layout { control_groups: true, ..Layout::one_director(servers) }
+    Layout { control_groups: true, ..Layout::one_director(servers).short_timeouts() }
 }
 
 /// Restarts an agent, with these keys in its application and further changes of its configuration.

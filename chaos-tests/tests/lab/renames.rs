@@ -17,7 +17,7 @@ const PATIENCE: Duration = Duration::from_secs(10);
 
 #[test]
 fn a_renamed_profile_goes_on_and_its_devices_follow_with_the_next_deploy() -> Result<()> {
-    with_cards(Layout::with_servers(1).calm(), &["s1"], |lab, _| {
+    with_cards(Layout::with_servers(1), &["s1"], |lab, _| {
         let cli = lab.any_cli()?;
         let server = lab.namespace("s1")?;
         let device =
@@ -67,7 +67,7 @@ fn the_disk_of_a_renamed_vhba_stays_where_programs_have_it() -> Result<()> {
 
 #[test]
 fn a_renamed_server_is_the_same_machine_whatever_its_configuration_calls_it() -> Result<()> {
-    with_traffic(Layout::with_servers(2).calm(), &["s1"], |scenario| {
+    with_traffic(Layout::with_servers(2), &["s1"], |scenario| {
         let cli = scenario.cli()?;
         let (vnic, paths) = (cli.json("vnic show web-1/eth0")?, paths_to(&cli, "s1")?);
         cli.run("server rename s1 web")?;
@@ -102,7 +102,7 @@ fn a_renamed_server_is_the_same_machine_whatever_its_configuration_calls_it() ->
 
 #[test]
 fn a_renamed_lan_keeps_its_ports() -> Result<()> {
-    with_traffic(Layout::with_servers(1).calm(), &["s1"], |scenario| {
+    with_traffic(Layout::with_servers(1), &["s1"], |scenario| {
         let cli = scenario.cli()?;
         let home = scenario.first_home()?;
         // The socket for VLAN probes forwards nothing, and may be reopened. Its filter has the probes' signature.
@@ -126,7 +126,7 @@ fn a_renamed_lan_keeps_its_ports() -> Result<()> {
 
 #[test]
 fn a_disk_goes_on_under_other_names_of_its_server_and_its_san() -> Result<()> {
-    with_disk(Layout::one_director(1).calm(), |storage| {
+    with_disk(Layout::one_director(1), |storage| {
         let cli = storage.cli()?;
         let lab = &mut storage.lab;
         let socket = lab.export(&cli, 1)?;
@@ -149,7 +149,7 @@ fn a_disk_goes_on_under_other_names_of_its_server_and_its_san() -> Result<()> {
 
 #[test]
 fn a_director_carries_again_under_another_name() -> Result<()> {
-    with_traffic(Layout::with_servers(1), &["s1"], |scenario| {
+    with_traffic(Layout::with_servers(1).short_timeouts(), &["s1"], |scenario| {
         let home = scenario.first_home()?;
         let cli = scenario.lab.cli(&scenario.lab.layout.another_director(&home)?)?;
         cli.must_fail(&format!("director rename {home} edge"), "drain it first")?;

@@ -33,7 +33,7 @@ fn write_new_address(configuration: &mut toml::Table) {
 
 #[test]
 fn a_director_gets_another_address() -> Result<()> {
-    with_traffic(Layout::with_servers(1), &["s1"], |scenario| {
+    with_traffic(Layout::with_servers(1).short_timeouts(), &["s1"], |scenario| {
         let lab = &mut scenario.lab;
         let cli = lab.cli("d1")?;
         lab.stop(MOVED)?;
@@ -56,7 +56,7 @@ fn a_director_gets_another_address() -> Result<()> {
 #[test]
 #[ignore = "a variant of a recovery procedure: `make test-long` runs it"]
 fn a_backup_is_restored_on_a_machine_with_another_address() -> Result<()> {
-    with_traffic(Layout::with_servers(1), &["s1"], |scenario| {
+    with_traffic(Layout::with_servers(1).short_timeouts(), &["s1"], |scenario| {
         let lab = &mut scenario.lab;
         let (backup, file) = (lab.run_dir().join("backup"), lab.run_dir().join(format!("{MOVED}.toml")));
         let (backup, config) = (backup.display(), file.display());

@@ -21,18 +21,18 @@ const ROGUE_ROUTER: &str = "dnsmasq --keep-in-foreground --conf-file=/dev/null -
 
 #[test]
 fn no_forbidden_frame_passes_in_the_kernel() -> Result<()> {
-    through_failovers(Layout::with_servers(2), 2)
+    through_failovers(Layout::with_servers(2).short_timeouts(), 2)
 }
 
 #[test]
 fn no_forbidden_frame_passes_in_user_space() -> Result<()> {
-    through_failovers(Layout::with_servers(2).in_user_space(), 2)
+    through_failovers(Layout::with_servers(2).in_user_space().short_timeouts(), 2)
 }
 
 #[test]
 #[ignore = "it takes several minutes: `make test-long` runs it"]
 fn no_forbidden_frame_passes_during_fifty_failovers() -> Result<()> {
-    through_failovers(Layout::with_servers(2), 50)
+    through_failovers(Layout::with_servers(2).short_timeouts(), 50)
 }
 
 fn through_failovers(layout: Layout, failovers: usize) -> Result<()> {
@@ -154,7 +154,7 @@ fn the_status_has_the_causes(cli: &Cli) -> Result<()> {
 
 #[test]
 fn a_restricted_host_configures_itself_but_cannot_answer_for_another_address() -> Result<()> {
-    with_cards(Layout::one_director(1), &["s1"], |lab, cards| {
+    with_cards(Layout::one_director(1).short_timeouts(), &["s1"], |lab, cards| {
         let (cli, card) = (lab.any_cli()?, &cards[0]);
         let host_mac = lab.mac_of(LAN_HOST_NAME, "lan0")?;
         cli.run(&format!(

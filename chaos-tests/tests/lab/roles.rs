@@ -13,7 +13,7 @@ const DONE_WITHIN: Duration = Duration::from_secs(5);
 
 #[test]
 fn two_actives_and_a_witness() -> Result<()> {
-    let layout = Layout::of(&[("d1", Active), ("d2", Active), ("d3", Witness)], 2);
+    let layout = Layout::of(&[("d1", Active), ("d2", Active), ("d3", Witness)], 2).short_timeouts();
     with_traffic(layout, &["s1", "s2"], |scenario| {
         ensure!(scenario.homes()?.iter().all(|home| home != "d3"), "the witness carries");
         for (lost, other) in [("d1", "d2"), ("d2", "d1")] {
@@ -30,7 +30,7 @@ fn two_actives_and_a_witness() -> Result<()> {
 
 #[test]
 fn two_actives_and_a_hot_spare() -> Result<()> {
-    let layout = Layout::of(&[("d1", Active), ("d2", Active), ("d3", Spare)], 2);
+    let layout = Layout::of(&[("d1", Active), ("d2", Active), ("d3", Spare)], 2).short_timeouts();
     with_traffic(layout, &["s1", "s2"], |scenario| {
         let homes = scenario.homes()?;
         ensure!(homes.iter().all(|home| home != "d3"), "the spare carries though nothing was lost: {homes:?}");

@@ -145,7 +145,7 @@ fn an_upgrade_from_0_2_can_be_rolled_back_until_it_is_finalised() -> Result<()> 
 }
 
 fn layout() -> Layout {
-    Layout { san: true, ..Layout::with_servers(1) }
+    Layout { san: true, ..Layout::with_servers(1).short_timeouts() }
 }
 
 fn install(lab: &Lab, director: &str, program: &Path) -> Result<PathBuf> {

@@ -63,7 +63,7 @@ fn content(name: &str) -> Vec<u8> {
 }
 
 fn with_device_nodes() -> Result<Layout> {
-    Ok(Layout { server_extra: "[vhba]\ndevice_nodes = true".parse()?, ..Layout::with_servers(2) })
+    Ok(Layout { server_extra: "[vhba]\ndevice_nodes = true".parse()?, ..Layout::with_servers(2).short_timeouts() })
 }
 
 fn arrives(cli: &Cli, profile: &str, server: &str) -> Result<()> {
@@ -125,7 +125,7 @@ fn a_move_waits_for_the_unmount_and_a_forced_move_flushes() -> Result<()> {
 
 #[test]
 fn no_other_change_takes_a_disk_that_is_in_use() -> Result<()> {
-    let layout = Layout { server_extra: with_device_nodes()?.server_extra, ..Layout::one_director(1) };
+    let layout = Layout { server_extra: with_device_nodes()?.server_extra, ..Layout::one_director(1).short_timeouts() };
     with_disk(layout, |storage| {
         let (cli, lab) = (storage.cli()?, &storage.lab);
         let mount = Mount::new(lab, "s1", true)?;
@@ -165,7 +165,7 @@ fn no_other_change_takes_a_disk_that_is_in_use() -> Result<()> {
 
 #[test]
 fn a_profile_keeps_running_until_its_target_can_take_it() -> Result<()> {
-    with_cards(Layout::with_servers(2).calm(), &["s1"], |lab, cards| {
+    with_cards(Layout::with_servers(2), &["s1"], |lab, cards| {
         let cli = lab.any_cli()?;
         let still_runs = |lab: &Lab| lab.check_mac("s1", &cards[0].vnic);
         lab.power_cut("s2")?;
@@ -188,7 +188,7 @@ fn a_profile_keeps_running_until_its_target_can_take_it() -> Result<()> {
 
 #[test]
 fn a_plan_lists_what_a_change_would_stop() -> Result<()> {
-    with_cards(Layout::with_servers(2).calm(), &["s1"], |lab, _| {
+    with_cards(Layout::with_servers(2), &["s1"], |lab, _| {
         let cli = lab.any_cli()?;
         let typo = cli.run("lan update prod --port lna0 --dry-run")?;
         ensure!(typo.contains("its port lna0 does not exist") && typo.contains("web-1/eth0 on server s1"), "{typo}");

@@ -15,7 +15,7 @@ const MOVED_WITHIN: Duration = Duration::from_secs(40);
 
 #[test]
 fn a_vhba_leaves_a_director_that_does_not_reach_its_array() -> Result<()> {
-    with_disk(Layout::with_servers(1), |storage| {
+    with_disk(Layout::with_servers(1).short_timeouts(), |storage| {
         let cli = storage.cli()?;
         let Storage { lab, array } = storage;
         let disk = nbd(&lab.export(&cli, 1)?);

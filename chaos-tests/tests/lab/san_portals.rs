@@ -14,7 +14,7 @@ const PREFIX: &str = "iqn.2026-11.example.lab:hosts";
 
 #[test]
 fn a_vhba_goes_on_by_the_other_portal_of_its_array() -> Result<()> {
-    with_disk(Layout::with_servers(1).calm(), |storage| {
+    with_disk(Layout::with_servers(1), |storage| {
         let cli = storage.cli()?;
         let Storage { lab, array } = storage;
         let (machine, s1, first) = (lab.namespace("array")?, lab.namespace("s1")?, array.portal());

@@ -33,7 +33,7 @@ fn a_thousand_profiles_of_four_vnics() -> Result<()> {
 }
 
 fn many_profiles(profiles: usize) -> Result<()> {
-    Scenario::watched(Layout::with_servers(1), &["s1"])?.check(|scenario| {
+    Scenario::watched(Layout::with_servers(1).short_timeouts(), &["s1"])?.check(|scenario| {
         let small = lose_home(scenario)?;
         let vnics = (0..4).map(|number| format!("--vnic eth{number},lan=prod,mac-pool=macs")).collect::<Vec<_>>();
         scenario.cli()?.run(&format!("template create four {}", vnics.join(" ")))?;

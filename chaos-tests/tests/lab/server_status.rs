@@ -18,7 +18,7 @@ const PATIENCE: Duration = Duration::from_secs(10);
 
 #[test]
 fn every_view_shows_versions_and_that_a_server_is_off_or_has_lost_a_rail() -> Result<()> {
-    with_cards(Layout::with_servers(2), &["s1"], |lab, _| {
+    with_cards(Layout::with_servers(2).short_timeouts(), &["s1"], |lab, _| {
         let cli = lab.any_cli()?;
         let becomes = |state: &str| {
             cli.wait_until("server show s1", PATIENCE, |it| it["state"] == format!("SERVER_STATE_{state}"))
@@ -48,7 +48,7 @@ fn every_view_shows_versions_and_that_a_server_is_off_or_has_lost_a_rail() -> Re
 
 #[test]
 fn a_nic_that_is_down_or_sends_with_a_wrong_mac_is_reported() -> Result<()> {
-    with_cards(Layout::with_servers(1).calm(), &["s1"], |lab, cards| {
+    with_cards(Layout::with_servers(1), &["s1"], |lab, cards| {
         let (cli, server) = (lab.any_cli()?, lab.namespace("s1")?);
         let shows = |holds: &dyn Fn(&Value) -> bool| cli.wait_until("vnic show web-1/eth0", PATIENCE, holds).map(drop);
         let is_down =
@@ -68,7 +68,8 @@ fn a_nic_that_is_down_or_sends_with_a_wrong_mac_is_reported() -> Result<()> {
 
 #[test]
 fn a_server_reports_what_is_ready_without_a_director() -> Result<()> {
-    let layout = Layout { server_extra: "[vhba]\ndevice_nodes = true".parse()?, ..Layout::one_director(1) };
+    let layout =
+        Layout { server_extra: "[vhba]\ndevice_nodes = true".parse()?, ..Layout::one_director(1).short_timeouts() };
     with_disk(layout, |storage| {
         let (cli, lab) = (storage.cli()?, &mut storage.lab);
         let local = lab.cli("s1")?;
@@ -98,7 +99,7 @@ fn a_rebooted_server_calls_the_directors_that_it_has_learnt() -> Result<()> {
     let start_knowing_only_d1 = |lab: &mut Lab, machine: &str| {
         lab.start_with(machine, |file| file["directors"].as_array_mut().into_iter().for_each(|it| it.truncate(1)))
     };
-    in_lab(Layout::with_servers(1), |lab| {
+    in_lab(Layout::with_servers(1).short_timeouts(), |lab| {
         ["d1", "s1"].iter().try_for_each(|it| start_knowing_only_d1(lab, it))?;
         let cli = lab.cli("d1")?;
         cli.wait_for_cluster(ELECTS_WITHIN, |cluster| cluster.leader() == "d1")?;

@@ -48,7 +48,7 @@ fn a_director_of_another_cluster_is_refused() -> Result<()> {
 /// Starts a stranger, waits until both ends say the first of these words and a director the others, and checks that no more
 /// than that has happened.
 fn refused(address: Option<u8>, edit: impl FnOnce(&mut toml::Table), words: &[&str]) -> Result<()> {
-    with_traffic(Layout::with_servers(3).calm(), &["s1", "s2"], |scenario| {
+    with_traffic(Layout::with_servers(3), &["s1", "s2"], |scenario| {
         let cli = scenario.lab.cli("d1")?;
         let before = overview(&cli)?;
         scenario.lab.kill(KNOWN)?;

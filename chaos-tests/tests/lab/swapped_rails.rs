@@ -15,7 +15,7 @@ const WARNING: &str = "WARN network problem";
 
 #[test]
 fn a_server_with_swapped_rails_is_told() -> Result<()> {
-    with_cards(Layout::one_director(1), &["s1"], |lab, _| {
+    with_cards(Layout::one_director(1).short_timeouts(), &["s1"], |lab, _| {
         let cli = lab.any_cli()?;
         ensure!(problems(&cli.json("server show s1")?).is_empty() && warnings(lab, "s1")? == 0, "all is well");
         lab.kill("s1")?;

@@ -3,15 +3,16 @@
 use anyhow::{Context, Result, ensure};
 use serde_json::{Value, json};
 use twinrail_lab::Cli;
+use twinrail_lab::Layout;
 use twinrail_lab::web::Site;
 
-use super::harness::for_sites;
+use super::harness::for_sites_in;
 use super::problems::has;
 use super::recovery::WITHIN;
 
 #[test]
 fn a_failed_evacuation_and_a_stuck_drain_say_why() -> Result<()> {
-    for_sites(2, |lab, cli, array| {
+    for_sites_in(Layout::with_servers(2), |lab, cli, array| {
         Site::create(cli, array, "shop")?.format()?;
         reaches(cli, &cli.json("profile deploy shop --server s1 --no-wait")?["outcome"], "SUCCEEDED")?;
 

@@ -45,7 +45,7 @@ impl TraceService for Receiver {
 #[test]
 fn one_failover_is_one_trace_across_directors() -> Result<()> {
     let _place = remnants::place()?;
-    let mut layout = Layout::default();
+    let mut layout = Layout::default().short_timeouts();
     let machines = layout.machines();
     let (_, kind) = machines.iter().find(|(name, _)| name == COLLECTOR).context("no machine for the collector")?;
     let address = SocketAddr::from((kind.rail_address(Rail::A).context("not on rail A")?, OTLP_PORT));

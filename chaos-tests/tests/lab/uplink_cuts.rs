@@ -17,7 +17,7 @@ const UP_WITHIN: Duration = Duration::from_secs(6);
 
 #[test]
 fn vnics_leave_a_director_whose_lan_port_is_down() -> Result<()> {
-    with_traffic(Layout::with_servers(3), &["s1", "s2", "s3"], |scenario| {
+    with_traffic(Layout::with_servers(3).short_timeouts(), &["s1", "s2", "s3"], |scenario| {
         // Down at the director itself, and unplugged at the switch.
         let home = scenario.first_home()?;
         let namespace = scenario.lab.namespace(&home)?.clone();
@@ -44,7 +44,7 @@ fn vnics_leave_a_director_whose_lan_port_is_down() -> Result<()> {
 /// One director is drained, another's port was bad a moment ago, and the home dies: the port is used before it is relied upon.
 #[test]
 fn a_port_that_only_just_came_back_is_better_than_none() -> Result<()> {
-    with_traffic(Layout::with_servers(2), &["s1", "s2"], |scenario| {
+    with_traffic(Layout::with_servers(2).short_timeouts(), &["s1", "s2"], |scenario| {
         let [drained, flapping, home] = ["d1", "d2", "d3"];
         scenario.cli()?.run(&format!("director drain {drained}"))?;
         scenario.lab.cut_cable(flapping, Segment::Lan)?;

@@ -18,7 +18,11 @@ const FALSE_ALARM: Duration = Duration::from_millis(2_200);
 #[test]
 fn a_disk_switches_ahead_of_the_commit_only_if_its_home_is_off() -> Result<()> {
     let _place = remnants::place()?;
-    let layout = Layout { director_extra: TIMING.parse()?, server_extra: TIMING.parse()?, ..Layout::with_servers(1) };
+    let layout = Layout {
+        director_extra: TIMING.parse()?,
+        server_extra: TIMING.parse()?,
+        ..Layout::with_servers(1).short_timeouts()
+    };
     Storage::deployed(layout, None, &[(1, 16)])?.check(|storage| {
         let (cli, lab) = (storage.cli()?, &mut storage.lab);
         cli.run("cluster update --quorum-grace 7d")?;

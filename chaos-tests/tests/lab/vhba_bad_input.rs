@@ -72,7 +72,7 @@ fn what_stands_in_the_way_is_said() -> Result<()> {
 /// tgt takes the offer of SHA-256 for one of SHA-1, so this is a test of the second try with MD5 too.
 #[test]
 fn a_vhba_logs_in_as_its_own_chap_user_and_the_array_must_prove_itself() -> Result<()> {
-    with_disk(Layout::one_director(1).calm(), |storage| {
+    with_disk(Layout::one_director(1), |storage| {
         let (cli, folder) = (storage.cli()?, storage.lab.run_dir().to_owned());
         let file = |user: &str| {
             let path = folder.join(format!("{user}.secret"));
@@ -132,7 +132,7 @@ fn set_chap(storage: &Storage, secret: &str) -> Result<()> {
 
 #[test]
 fn io_waits_for_an_array_that_is_gone_and_fails_only_when_its_time_is_out() -> Result<()> {
-    let layout = Layout { servers: vec!["s1".to_owned(), "s2".to_owned()], ..Layout::default() };
+    let layout = Layout { servers: vec!["s1".to_owned(), "s2".to_owned()], ..Layout::default().short_timeouts() };
     with_disk(layout, |storage| {
         let cli = storage.cli()?;
         restart_with_short_patience(storage)?;
@@ -181,7 +181,8 @@ fn io_waits_for_an_array_that_is_gone_and_fails_only_when_its_time_is_out() -> R
 #[ignore = "takes a minute and a half: `make test-long` runs it"]
 fn a_mounted_disk_outlasts_an_array_that_is_off_for_75_seconds() -> Result<()> {
     let _place = remnants::place()?;
-    let layout = Layout { server_extra: "[vhba]\ndevice_nodes = true".parse()?, ..Layout::with_servers(1) };
+    let layout =
+        Layout { server_extra: "[vhba]\ndevice_nodes = true".parse()?, ..Layout::with_servers(1).short_timeouts() };
     Storage::deployed(layout, None, &[(1, 128)])?.check(|storage| {
         let device = storage.cli()?.wait_for_device_node(1, SAID_WITHIN)?;
         let mut writer = FileWriter::start(&storage.lab, "s1", &device)?;
@@ -200,7 +201,7 @@ fn a_mounted_disk_outlasts_an_array_that_is_off_for_75_seconds() -> Result<()> {
 /// As many open files as it has, and not one more: a connection that comes then waits, and what is there goes on.
 #[test]
 fn a_director_without_descriptors_takes_vhbas_again_when_it_has_some() -> Result<()> {
-    with_disk(Layout::with_servers(1), |storage| {
+    with_disk(Layout::with_servers(1).short_timeouts(), |storage| {
         let cli = storage.cli()?;
         let vhba = cli.vhba(VHBA)?;
         let home = vhba.home();

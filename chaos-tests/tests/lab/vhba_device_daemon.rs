@@ -21,19 +21,19 @@ const TAKEN_OVER: &str = "connected to the device daemon";
 
 #[test]
 fn programs_do_not_notice_restarts_of_the_agent() -> Result<()> {
-    restart_under_load(Layout::with_servers(1), 4, Absence::WhileFilesAreWritten)
+    restart_under_load(Layout::with_servers(1).short_timeouts(), 4, Absence::WhileFilesAreWritten)
 }
 
 #[test]
 fn tap_devices_outlive_the_agent_too() -> Result<()> {
-    restart_under_load(Layout::with_servers(1).in_user_space(), 2, Absence::WhileFilesAreWritten)
+    restart_under_load(Layout::with_servers(1).in_user_space().short_timeouts(), 2, Absence::WhileFilesAreWritten)
 }
 
 #[test]
 #[ignore = "the same, more often: `make test-long` runs it"]
 fn programs_do_not_notice_twenty_restarts_of_the_agent() -> Result<()> {
-    restart_under_load(Layout::with_servers(1), 20, Absence::AsWithSystemd)?;
-    restart_under_load(Layout::with_servers(1).in_user_space(), 20, Absence::AsWithSystemd)
+    restart_under_load(Layout::with_servers(1).short_timeouts(), 20, Absence::AsWithSystemd)?;
+    restart_under_load(Layout::with_servers(1).in_user_space().short_timeouts(), 20, Absence::AsWithSystemd)
 }
 
 /// How long no agent runs.
@@ -92,7 +92,7 @@ fn cards(lab: &Lab) -> Result<String> {
 
 #[test]
 fn tap_devices_go_with_their_profile_at_leave_and_when_the_kernel_carries() -> Result<()> {
-    with_cards(Layout::one_director(1).in_user_space(), &["s1"], |lab, _| {
+    with_cards(Layout::one_director(1).in_user_space().short_timeouts(), &["s1"], |lab, _| {
         let cli = lab.any_cli()?;
         let stop = |lab: &mut Lab| {
             wait_until(DONE_WITHIN, "a holder of both", || Ok(taps_of_device_daemon(lab) == 2))?;
@@ -123,7 +123,7 @@ fn taps_of_device_daemon(lab: &Lab) -> usize {
 
 #[test]
 fn a_holder_that_hangs_is_named() -> Result<()> {
-    with_disk(Layout::one_director(1), |storage| {
+    with_disk(Layout::one_director(1).short_timeouts(), |storage| {
         let (cli, daemon) = (storage.cli()?, storage.lab.device_daemon("s1")?.context("no holder runs")?);
         for (signal, hangs) in [(Signal::STOP, true), (Signal::CONT, false)] {
             kill_process(daemon, signal)?;
@@ -136,7 +136,7 @@ fn a_holder_that_hangs_is_named() -> Result<()> {
 
 #[test]
 fn a_profile_leaves_a_holder_without_an_agent_and_the_next_agent_ends_it() -> Result<()> {
-    with_disk(Layout::with_servers(2), |storage| {
+    with_disk(Layout::with_servers(2).short_timeouts(), |storage| {
         let (cli, lab) = (storage.cli()?, &mut storage.lab);
         ensure!(lab.device_daemon("s2")?.is_none(), "a server without vHBAs has a holder");
         let former = lab.export(&cli, 1)?;
@@ -155,7 +155,7 @@ fn a_profile_leaves_a_holder_without_an_agent_and_the_next_agent_ends_it() -> Re
 /// The server hears nothing of the first move, and the same vHBA comes back.
 #[test]
 fn a_write_that_waited_while_the_profile_was_elsewhere_fails() -> Result<()> {
-    with_disk(Layout::with_servers(2), |storage| {
+    with_disk(Layout::with_servers(2).short_timeouts(), |storage| {
         let (cli, lab) = (storage.cli()?, &mut storage.lab);
         let former = lab.export(&cli, 1)?;
         lab.kill("s1")?;
@@ -173,7 +173,7 @@ fn a_write_that_waited_while_the_profile_was_elsewhere_fails() -> Result<()> {
 
 #[test]
 fn a_holder_ends_with_its_state_folder() -> Result<()> {
-    with_disk(Layout::one_director(1), |storage| {
+    with_disk(Layout::one_director(1).short_timeouts(), |storage| {
         let (lab, folder) = (&mut storage.lab, |lab: &Lab| lab.run_dir().join("s1"));
         lab.kill("s1")?;
         std::fs::rename(folder(lab), folder(lab).with_extension("old"))?;
@@ -184,7 +184,7 @@ fn a_holder_ends_with_its_state_folder() -> Result<()> {
 
 #[test]
 fn a_holder_ends_at_leave_and_at_other_settings_and_one_that_dies_is_replaced() -> Result<()> {
-    with_disk(Layout::one_director(1), |storage| {
+    with_disk(Layout::one_director(1).short_timeouts(), |storage| {
         let (cli, lab) = (storage.cli()?, &mut storage.lab);
         let socket = lab.export(&cli, 1)?;
         let io = |lab: &Lab, command| qemu_io(lab.namespace("s1")?, &nbd(&socket), &[command]);

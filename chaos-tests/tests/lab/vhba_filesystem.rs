@@ -57,7 +57,7 @@ fn has_a_link_by_id(device: &Path) -> Result<()> {
 fn lives_through(takeovers: usize) -> Result<()> {
     let _place = remnants::place()?;
     let server_extra = "[vhba]\ndevice_nodes = true".parse().context("what this test adds is not TOML")?;
-    let layout = Layout { server_extra, ..Layout::with_servers(1) };
+    let layout = Layout { server_extra, ..Layout::with_servers(1).short_timeouts() };
     Storage::deployed(layout, Some(Slowness::usual(SEED)), &[(1, 128)])?.check(|storage| {
         let device = storage.cli()?.wait_for_device_node(1, DEVICE_WITHIN)?;
         if !storage.lab.log("s1")?.contains(REFUSED) {

@@ -17,19 +17,22 @@ const SEED: u64 = 11;
 #[ignore = "takes a quarter of a minute: `make test-long` runs it"]
 fn fio_verifies_what_it_writes_through_takeovers() -> Result<()> {
     let _place = remnants::place()?;
-    Storage::deployed(Layout::with_servers(1), Some(Slowness::usual(SEED)), &[(1, 32)])?.check(|storage| {
-        let cli = storage.cli()?;
-        let socket = storage.lab.export(&cli, 1)?;
-        let mut fio = Fio::start(&storage.lab, "s1", &socket)?;
-        let medium = storage.array.medium(TARGET, 1);
-        let written = || {
-            let changed = std::fs::metadata(&medium).and_then(|it| it.modified()).context("the medium has no time")?;
-            Ok(changed.duration_since(UNIX_EPOCH).context("a time before 1970")?.as_nanos() as u64)
-        };
-        for plan in series(SEED).take(TAKEOVERS) {
-            take_over(&mut storage.lab, plan, written)?;
-            fio.check()?;
-        }
-        fio.finish().map(drop)
-    })
+    Storage::deployed(Layout::with_servers(1).short_timeouts(), Some(Slowness::usual(SEED)), &[(1, 32)])?.check(
+        |storage| {
+            let cli = storage.cli()?;
+            let socket = storage.lab.export(&cli, 1)?;
+            let mut fio = Fio::start(&storage.lab, "s1", &socket)?;
+            let medium = storage.array.medium(TARGET, 1);
+            let written = || {
+                let changed =
+                    std::fs::metadata(&medium).and_then(|it| it.modified()).context("the medium has no time")?;
+                Ok(changed.duration_since(UNIX_EPOCH).context("a time before 1970")?.as_nanos() as u64)
+            };
+            for plan in series(SEED).take(TAKEOVERS) {
+                take_over(&mut storage.lab, plan, written)?;
+                fio.check()?;
+            }
+            fio.finish().map(drop)
+        },
+    )
 }

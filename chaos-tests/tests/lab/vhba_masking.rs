@@ -18,7 +18,7 @@ const REFUSED_WITHIN: Duration = Duration::from_secs(15);
 #[test]
 fn a_disk_is_seen_by_its_vhba_alone_and_goes_where_the_profile_goes() -> Result<()> {
     let _place = remnants::place()?;
-    Storage::deployed(Layout::with_servers(3), None, &[(1, 16), (2, 16)])?.check(|storage| {
+    Storage::deployed(Layout::one_director(3), None, &[(1, 16), (2, 16)])?.check(|storage| {
         let (lab, cli) = (&storage.lab, storage.cli()?);
         cli.run(&format!("profile create db-2 --vhba hba0,san={SAN},wwn-pool=wwns"))?;
         cli.run("profile deploy db-2 --server s2 --no-wait")?;
@@ -52,7 +52,7 @@ fn what_waits_for_a_disk_does_not_go_to_another_targets() -> Result<()> {
 
 /// The array is off, and a write waits for it, when this command gives the vHBA the disks of another target.
 fn a_write_waits_during(change: impl FnOnce(&str) -> String) -> Result<()> {
-    with_disk(Layout::one_director(1), |storage| {
+    with_disk(Layout::one_director(1).short_timeouts(), |storage| {
         let cli = storage.cli()?;
         let Storage { lab, array } = storage;
         array.add_target("other", &[(1, 16 << 20)])?;

@@ -18,7 +18,7 @@ const DONE_WITHIN: Duration = Duration::from_secs(40);
 /// The test gets the link to the device node of a LUN of 16 MiB on s1.
 fn with_device_node(test: impl FnOnce(&mut Storage, &Path) -> Result<()>) -> Result<()> {
     let server_extra = "[vhba]\ndevice_nodes = true".parse()?;
-    with_disk(Layout { server_extra, ..Layout::one_director(1) }, |storage| {
+    with_disk(Layout { server_extra, ..Layout::one_director(1).short_timeouts() }, |storage| {
         let link: PathBuf = storage.lab.export(&storage.cli()?, 1)?.with_extension("");
         wait_for_link(&link)?;
         test(storage, &link)

@@ -15,7 +15,7 @@ const PATIENCE: Duration = Duration::from_secs(30);
 
 #[test]
 fn vnics_avoid_a_port_without_their_vlan_also_after_the_leader_dies() -> Result<()> {
-    in_lab(Layout::with_servers(2).calm(), |lab| {
+    in_lab(Layout::with_servers(2), |lab| {
         let cli = deploy(lab, "d3", "vlan=10")?;
         remove_vlan_20(lab, "d3")?;
         only_d3_is_avoided(lab, &cli, "REASON_VLAN_UNREACHABLE", "VLAN 20")?;
@@ -38,7 +38,7 @@ fn vnics_avoid_a_port_without_their_vlan_also_after_the_leader_dies() -> Result<
 
 #[test]
 fn only_vnics_with_a_higher_mtu_avoid_a_port_that_drops_long_frames() -> Result<()> {
-    in_lab(Layout::with_servers(2).calm().in_user_space(), |lab| {
+    in_lab(Layout::with_servers(2).in_user_space(), |lab| {
         let cli = deploy(lab, "d3", "vlan=20,mtu=1400")?;
         lab.fabric.script("ip link set d3-lan mtu 1400")?;
         only_d3_is_avoided(lab, &cli, "REASON_VLAN_MTU_TOO_LOW", "VLAN 20 at MTU 1500")
@@ -47,7 +47,7 @@ fn only_vnics_with_a_higher_mtu_avoid_a_port_that_drops_long_frames() -> Result<
 
 #[test]
 fn a_pair_reports_a_missing_vlan_and_moves_nothing() -> Result<()> {
-    in_lab(Layout::of(&[("d1", Active), ("d2", Active)], 2).calm(), |lab| {
+    in_lab(Layout::of(&[("d1", Active), ("d2", Active)], 2), |lab| {
         let cli = deploy(lab, "d2", "vlan=10")?;
         let home = cli.vnic("near", "eth0")?.home;
         remove_vlan_20(lab, "d2")?;

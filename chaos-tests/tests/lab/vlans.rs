@@ -39,7 +39,7 @@ fn an_access_vlan_is_tagged_on_the_wire_and_apart_from_the_rest() -> Result<()> 
 
 #[test]
 fn a_server_sends_only_as_its_own_cards() -> Result<()> {
-    with_cards(Layout::one_director(2), &["s1", "s2"], |lab, cards| {
+    with_cards(Layout::one_director(2).short_timeouts(), &["s1", "s2"], |lab, cards| {
         let stolen = &cards[2].vnic.mac;
         let wire = Wire::tap(lab, &format!("ether src {stolen} and arp"))?;
         let drops = dropped(lab)?;

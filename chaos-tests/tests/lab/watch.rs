@@ -59,7 +59,7 @@ fn a_watch_on_a_follower_goes_on_where_it_was_left() -> Result<()> {
 
 #[test]
 fn the_command_goes_on_with_another_director_when_its_own_loses_power() -> Result<()> {
-    in_lab(Layout::with_servers(1), |lab| {
+    in_lab(Layout::with_servers(1).short_timeouts(), |lab| {
         lab.start_cluster()?;
         let leader = lab.any_cli()?.leader()?;
         let watched = lab.layout.another_director(&leader)?;
@@ -87,7 +87,7 @@ fn the_command_goes_on_with_another_director_when_its_own_loses_power() -> Resul
 
 #[test]
 fn a_director_forgets_a_client_without_power() -> Result<()> {
-    in_lab(Layout::one_director(2), |lab| {
+    in_lab(Layout::one_director(2).short_timeouts(), |lab| {
         lab.start_cluster()?;
         let endpoint = lab.endpoint("d1")?;
         let _watch =

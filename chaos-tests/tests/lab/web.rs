@@ -10,7 +10,7 @@ const DISK_BYTES: u64 = 32 << 20;
 
 #[test]
 fn the_browser_tests_pass() -> Result<()> {
-    in_lab(Layout { san: true, applications: true, ..Layout::default() }, |lab| {
+    in_lab(Layout { san: true, applications: true, ..Layout::default().short_timeouts() }, |lab| {
         lab.start_directors()?;
         // For `4-status.spec.ts`.
         let mut array = Array::start(lab, None)?;

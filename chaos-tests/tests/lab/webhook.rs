@@ -17,7 +17,7 @@ const SECRET: &str = "s3cret";
 
 #[test]
 fn events_arrive_across_a_leader_change_and_without_a_quorum() -> Result<()> {
-    in_lab(Layout::with_servers(1), |lab| {
+    in_lab(Layout::with_servers(1).short_timeouts(), |lab| {
         let mut receiver = Receiver::start_with_directors(lab)?;
         lab.start("s1")?;
         let cli = lab.any_cli()?;

@@ -20,7 +20,7 @@ const LONG_ENOUGH_TO_FOUND: Duration = Duration::from_secs(4);
 
 #[test]
 fn everything_is_there_after_all_power_was_lost() -> Result<()> {
-    with_cards(Layout::with_servers(3), &["s1", "s2", "s3"], |lab, cards| {
+    with_cards(Layout::with_servers(3).short_timeouts(), &["s1", "s2", "s3"], |lab, cards| {
         let names = lab.layout.director_names();
         let servers = lab.layout.servers.clone();
         let before = lab.any_cli()?.wait_for_homes(Duration::from_secs(5))?;
@@ -54,7 +54,7 @@ fn everything_is_there_after_all_power_was_lost() -> Result<()> {
 /// not lost. `cluster recover` makes it the cluster's state, and the two join by themselves.
 #[test]
 fn a_majority_of_new_machines_founds_no_second_cluster_and_joins_the_recovered_one() -> Result<()> {
-    with_traffic(Layout::with_servers(2), &["s1", "s2"], |scenario| {
+    with_traffic(Layout::with_servers(2).short_timeouts(), &["s1", "s2"], |scenario| {
         let before = scenario.cli()?.wait_for_homes(ELECTS_WITHIN)?;
         let lab = &mut scenario.lab;
         let (anew, left) = (["d1", "d2"], "d3");
@@ -106,7 +106,7 @@ fn a_majority_of_new_machines_founds_no_second_cluster_and_joins_the_recovered_o
 #[test]
 #[ignore = "a variant of the bootstrap checks: `make test-long` runs it"]
 fn a_new_store_with_a_short_list_founds_nothing_beside_others() -> Result<()> {
-    in_lab(Layout::with_servers(0), |lab| {
+    in_lab(Layout::with_servers(0).short_timeouts(), |lab| {
         lab.start_directors()?;
         lose_store(lab, "d1")?;
         lab.start_with("d1", |configuration| {
@@ -123,7 +123,7 @@ fn a_new_store_with_a_short_list_founds_nothing_beside_others() -> Result<()> {
 /// it is told: it is not attached and says what to do, and is one of the new cluster's when that was done.
 #[test]
 fn what_a_server_remembers_hinders_a_founding_or_the_server() -> Result<()> {
-    with_cards(Layout::with_servers(1), &["s1"], |lab, _| {
+    with_cards(Layout::with_servers(1).short_timeouts(), &["s1"], |lab, _| {
         let names = lab.layout.director_names();
         for name in &names {
             lab.kill(name)?;

@@ -16,7 +16,7 @@ const RETURNS_WITHIN: Duration = Duration::from_secs(20);
 
 #[test]
 fn a_released_mac_returns_though_the_leaders_clock_was_wrong() -> Result<()> {
-    in_lab(Layout::with_servers(0), |lab| {
+    in_lab(Layout::with_servers(0).short_timeouts(), |lab| {
         let library = sick::compile(lab.run_dir())?;
         let names = lab.layout.director_names();
         let machines = names.iter().map(|name| lab.make_mortal(name, &library)).collect::<Result<Vec<_>>>()?;

@@ -39,7 +39,7 @@ pub struct CheckOptions {
 
 /// The load and the takeovers, in a lab of their own.
 pub fn run(options: &CheckOptions) -> Result<Verdict> {
-    let mut layout = Layout { flight_recorder: false, san: true, ..Layout::with_servers(1) };
+    let mut layout = Layout { flight_recorder: false, san: true, ..Layout::with_servers(1).short_timeouts() };
     if options.skip_fence {
         let trial = toml::Table::from_iter([("skip_fence".to_owned(), true.into())]);
         layout.director_extra.insert("trial".to_owned(), trial.into());

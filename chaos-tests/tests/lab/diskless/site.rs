@@ -35,8 +35,13 @@ pub struct Site<'a> {
 }
 
 pub fn in_site(test: impl FnOnce(&mut Site<'_>) -> Result<()>) -> Result<()> {
-    let layout =
-        Layout { san: true, rail_mtu: 1_500, secure: true, director_extra: TIMING.parse()?, ..Layout::with_servers(1) };
+    let layout = Layout {
+        san: true,
+        rail_mtu: 1_500,
+        secure: true,
+        director_extra: TIMING.parse()?,
+        ..Layout::with_servers(1).short_timeouts()
+    };
     in_lab(layout, |lab| {
         let cli = lab.start_directors()?;
         let array = create_profile(lab, &cli)?;

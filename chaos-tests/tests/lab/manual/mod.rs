@@ -29,7 +29,7 @@ const GUIDES: [&str; 6] = ["profiles", "monitoring", "changes", "production", "o
 fn getting_started_leads_to_a_secure_cluster_a_vnic_and_a_mounted_disk() -> Result<()> {
     let page = read_page("getting-started.md")?;
     let guides = GUIDES.iter().map(|name| read_page(&format!("how-to/{name}.md"))).collect::<Result<String>>()?;
-    in_lab(Layout { san: true, ..Layout::with_servers(1) }, |lab| {
+    in_lab(Layout { san: true, ..Layout::with_servers(1).short_timeouts() }, |lab| {
         let array = array_for(lab, &page, 16)?;
         for example in example::all(&page)?.into_iter().chain(example::with_machines(&guides)) {
             for machine in example.machines()? {
@@ -64,7 +64,7 @@ fn the_go_example_works() -> Result<()> {
 fn check_api_clients(is_selected: fn(&str) -> bool, lint: &str, expected: &[&str]) -> Result<()> {
     let page = read_page("how-to/api-clients.md")?;
     let text: String = page.split("\n## ").filter(|it| it.starts_with("# ") || is_selected(it)).collect();
-    in_lab(Layout { secure: true, ..Layout::of(&[("d1", DirectorRole::Active)], 0) }, |lab| {
+    in_lab(Layout { secure: true, ..Layout::of(&[("d1", DirectorRole::Active)], 0).short_timeouts() }, |lab| {
         lab.start_directors()?;
         let text = text.replace("/run/twinrail/api.sock", &socket(lab.run_dir(), "d1").to_string_lossy());
         let mut output = String::new();
@@ -100,5 +100,6 @@ fn run(lab: &Lab, machine: Option<&str>, script: &str) -> Result<String> {
     let path = format!("{SOURCE}/target/tools:/usr/bin:{}:/usr/local/go/bin", std::env::var("PATH")?);
     command.args(["-euo", "pipefail", "-c", script]).current_dir(lab.run_dir()).env("PATH", path);
     command.env("MACHINE", machine.unwrap_or_default()).env("SRC", SOURCE).env("BINARY", lab.programs.twinrail()?);
-    shell::run(command.env("TIMING", setting::timing().to_string())).inspect(|output| print!("{output}"))
+    shell::run(command.env("TIMING", setting::Timeouts::Short.settings().to_string()))
+        .inspect(|output| print!("{output}"))
 }

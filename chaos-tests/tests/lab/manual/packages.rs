@@ -14,7 +14,7 @@ use super::{SOURCE, array_for, read_page};
 fn an_application_survives_restarts_package_upgrades_and_reboots() -> Result<()> {
     let _turn = remnants::turn()?;
     let page = read_page("getting-started.md")? + include_str!("packages.md");
-    Lab::with(Layout { san: true, ..Layout::with_servers(1) }, |lab| {
+    Lab::with(Layout { san: true, ..Layout::with_servers(1).short_timeouts() }, |lab| {
         build_packages(lab)?;
         let _array = array_for(lab, &page, 16)?;
         run_page(lab, &page)

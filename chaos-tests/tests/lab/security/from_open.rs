@@ -14,7 +14,7 @@ const DIRECTORS: [&str; 3] = ["d1", "d2", "d3"];
 
 #[test]
 fn an_open_cluster_warns_and_becomes_secure_without_an_outage() -> Result<()> {
-    with_traffic(Layout { secure: false, ..Layout::with_servers(2).calm() }, &["s1", "s2"], |scenario| {
+    with_traffic(Layout { secure: false, ..Layout::with_servers(2) }, &["s1", "s2"], |scenario| {
         let lab = &scenario.lab;
         ["d1", "s1"].into_iter().try_for_each(|machine| says(lab, machine, "INSECURE"))?;
         ensure!(lab.cli("d1")?.run("cluster show")?.contains("INSECURE"), "`cluster show` does not warn");

@@ -42,7 +42,7 @@ pub(super) fn join_directors(lab: &mut Lab) -> Result<Vec<String>> {
 
 #[test]
 fn machines_join_by_tokens_a_backup_brings_the_ca_back_and_no_secret_is_told() -> Result<()> {
-    in_lab(Layout::with_servers(2).calm(), |lab| {
+    in_lab(Layout::with_servers(2), |lab| {
         start(lab, "d1")?;
         let mut tokens = join_directors(lab)?;
         let (cli, run) = (lab.cli("d2")?, lab.run_dir().display().to_string());
@@ -110,7 +110,7 @@ fn no_secret_is_told(lab: &Lab, token_files: &[String], audit: &str) -> Result<(
 /// An intermediate CA, named as Active Directory names them: with one attribute twice. It allows no `localhost`.
 #[test]
 fn an_organisations_own_ca_is_used() -> Result<()> {
-    in_lab(Layout::of(&[("d1", DirectorRole::Active)], 1).calm(), |lab| {
+    in_lab(Layout::of(&[("d1", DirectorRole::Active)], 1), |lab| {
         let (run, new) = (lab.run_dir().display().to_string(), "openssl req -x509 -nodes -days 400");
         lab.namespace("d1")?.script(&format!(
             "mkdir -p {run}/d1/security; cd {run}/d1/security

@@ -23,7 +23,7 @@ const OF_DIRECTORS: &str = "RaftService/AppendEntries RaftService/Vote RaftServi
 
 #[test]
 fn only_directors_are_answered_where_directors_call_each_other() -> Result<()> {
-    in_lab(Layout::with_servers(1).calm(), |lab| {
+    in_lab(Layout::with_servers(1), |lab| {
         lab.start_cluster()?;
         let (user, server) = (lab.create_user("d1", "anna", "cluster-admin")?, lab.run_dir().join("s1/security"));
         let address = SocketAddr::new(lab.api_address("d1")?.ip(), INTERNAL_PORT);
@@ -44,7 +44,7 @@ fn only_directors_are_answered_where_directors_call_each_other() -> Result<()> {
 
 #[test]
 fn an_agent_without_a_key_or_with_that_of_another_server_gets_nothing() -> Result<()> {
-    in_lab(Layout::one_director(2).calm(), |lab| {
+    in_lab(Layout::one_director(2), |lab| {
         let cli = lab.start_directors()?;
         lab.start("s1")?;
         cli.wait_until("server list", SEEN_WITHIN, |it| it[0]["name"] == "servers/s1")?;
@@ -64,7 +64,7 @@ fn an_agent_without_a_key_or_with_that_of_another_server_gets_nothing() -> Resul
 
 #[test]
 fn a_hello_without_its_seal_or_with_that_of_another_is_counted() -> Result<()> {
-    in_lab(Layout::one_director(1).calm(), |lab| {
+    in_lab(Layout::one_director(1), |lab| {
         lab.start_cluster()?;
         lab.kill("s1")?;
         let (own, director) = (lab.rail_address("s1", Rail::A)?, lab.rail_address("d1", Rail::A)?);
@@ -89,7 +89,7 @@ fn a_hello_without_its_seal_or_with_that_of_another_is_counted() -> Result<()> {
 
 #[test]
 fn the_command_port_says_nothing_to_one_without_the_key() -> Result<()> {
-    in_lab(Layout::one_director(1).calm(), |lab| {
+    in_lab(Layout::one_director(1), |lab| {
         lab.start_cluster()?;
         let address = SocketAddr::new(lab.api_address("d1")?.ip(), 7404);
         for (sent, cause) in [([b'T'; 64], "unsealed"), ([b'S'; 64], "forged")] {
@@ -121,7 +121,7 @@ fn nor_in_ten_thousand_tries_at_each_port() -> Result<()> {
 }
 
 fn replay_calls(times: usize) -> Result<()> {
-    in_lab(Layout::one_director(1).calm(), |lab| {
+    in_lab(Layout::one_director(1), |lab| {
         let (cli, address) = (lab.start_directors()?, lab.api_address("d1")?);
         let create = |proxy| lab.cli("s1")?.with_endpoint(&format!("https://{proxy}")).run("lan create once").map(drop);
         let recorded = record(lab, address, create)?;
@@ -187,7 +187,8 @@ fn record(lab: &Lab, address: SocketAddr, caller: impl FnOnce(SocketAddr) -> Res
 
 #[test]
 fn sealed_frames_are_carried_through_a_failover() -> Result<()> {
-    let layout = Layout { cipher: Some("aes-gcm"), ..Layout::with_servers(1).with_authenticated_frames() };
+    let layout =
+        Layout { cipher: Some("aes-gcm"), ..Layout::with_servers(1).with_authenticated_frames().short_timeouts() };
     with_traffic(layout, &["s1"], |scenario| {
         let shown = scenario.cli()?.run("cluster show")?;
         let has_esp = scenario.lab.namespace("d1")?.script("ip xfrm policy")?.contains("dport 7405");

@@ -23,7 +23,7 @@ fn ca_key(lab: &Lab, director: &str) -> Option<Vec<u8>> {
 /// Follows "Most directors have lost their stores" in the manual.
 #[test]
 fn a_reinstalled_first_director_asks_for_a_token_and_joins_the_recovered_cluster() -> Result<()> {
-    in_lab(Layout::with_servers(0).calm(), |lab| {
+    in_lab(Layout::with_servers(0), |lab| {
         bootstrap(lab)?;
         ["d1", "d2"].into_iter().try_for_each(|name| lose_store(lab, name))?;
         ["d1", "d2"].into_iter().try_for_each(|name| start(lab, name))?;
@@ -47,7 +47,7 @@ fn a_reinstalled_first_director_asks_for_a_token_and_joins_the_recovered_cluster
 /// `director init` and `director join` list only the directors that exist at the time.
 #[test]
 fn directors_rejoin_a_cluster_that_was_recovered_on_a_director_that_they_do_not_list() -> Result<()> {
-    in_lab(Layout::with_servers(0).calm(), |lab| {
+    in_lab(Layout::with_servers(0), |lab| {
         bootstrap(lab)?;
         ["d1", "d2"].into_iter().try_for_each(|name| lose_store(lab, name))?;
         for (name, listed) in [("d1", 1), ("d2", 2)] {
@@ -71,7 +71,7 @@ fn directors_rejoin_a_cluster_that_was_recovered_on_a_director_that_they_do_not_
 /// Ends with "One director has lost its store" in the manual.
 #[test]
 fn members_refuse_the_ca_of_an_isolated_director_and_it_takes_theirs() -> Result<()> {
-    in_lab(Layout::with_servers(0).calm(), |lab| {
+    in_lab(Layout::with_servers(0), |lab| {
         bootstrap(lab)?;
         let (cli, key) = (lab.cli("d2")?, ca_key(lab, "d2"));
         lose_store(lab, "d1")?;

@@ -33,7 +33,7 @@ fn thirty_renewals_lose_no_frame() -> Result<()> {
 
 /// Certificates of the server, the directors and a user live for 3 s.
 fn renew(times: u32, judge: impl FnOnce(&[Window]) -> Result<()>) -> Result<()> {
-    let mut layout = Layout::with_servers(2).calm();
+    let mut layout = Layout::with_servers(2);
     layout.director_extra.extend("[security]\ncertificate_lifetime = \"3s\"".parse::<toml::Table>()?);
     with_traffic(layout, &["s1"], |scenario| {
         let lab = &mut scenario.lab;
@@ -64,7 +64,7 @@ fn renew(times: u32, judge: impl FnOnce(&[Window]) -> Result<()>) -> Result<()> 
 
 #[test]
 fn machines_whose_clocks_are_wrong_by_a_day_are_named_and_take_part() -> Result<()> {
-    in_lab(Layout::with_servers(2).calm(), |lab| {
+    in_lab(Layout::with_servers(2), |lab| {
         let library = sick::compile(lab.run_dir())?;
         for (machine, wrong_by) in [("s1", -DAY), ("s2", DAY), ("d3", -DAY)] {
             lab.make_mortal(machine, &library)?.set_clock(wrong_by)?;

@@ -30,7 +30,7 @@ fn may(role: &str, service: &str, method: &str) -> bool {
 
 #[test]
 fn every_method_answers_the_roles_that_may_call_it_and_nobody_else() -> Result<()> {
-    in_lab(Layout::with_servers(1).calm(), |lab| {
+    in_lab(Layout::with_servers(1), |lab| {
         let follower = lab.start_cluster()?.leader().and_then(|it| lab.layout.another_director(&it))?;
         let files = prost_types::FileDescriptorSet::decode(FILE_DESCRIPTOR_SET)?.file;
         let services = files.iter().flat_map(|it| &it.service);
@@ -68,7 +68,7 @@ fn every_method_answers_the_roles_that_may_call_it_and_nobody_else() -> Result<(
 
 #[test]
 fn a_revocation_holds_at_once_on_open_streams_too_and_the_audit_trail_has_the_names() -> Result<()> {
-    in_lab(Layout::with_servers(1).calm(), |lab| {
+    in_lab(Layout::with_servers(1), |lab| {
         let root = lab.start_directors()?;
         let folder = lab.create_user("d1", "anna", "network-admin")?.display().to_string();
         let endpoint = lab.endpoint("d2")?;
@@ -107,7 +107,7 @@ fn a_revocation_holds_at_once_on_open_streams_too_and_the_audit_trail_has_the_na
 /// The others may have revoked the user, and such a token gives the CA's key.
 #[test]
 fn a_director_without_a_majority_makes_a_directors_token_for_root_alone() -> Result<()> {
-    in_lab(Layout::with_servers(1).calm(), |lab| {
+    in_lab(Layout::with_servers(1), |lab| {
         lab.start_directors()?;
         let anna = lab.create_user("d1", "anna", "cluster-admin")?;
         let create = format!("token create --director d2 --timeout 4s --credentials {}", anna.display());

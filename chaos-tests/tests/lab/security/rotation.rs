@@ -25,7 +25,7 @@ use crate::steps::lose_store;
 const WITHIN: Duration = Duration::from_secs(30);
 
 fn layout(servers: usize) -> Layout {
-    Layout { separate_cas: true, ..Layout::with_servers(servers).calm() }
+    Layout { separate_cas: true, ..Layout::with_servers(servers) }
 }
 
 fn folder(lab: &Lab, director: &str) -> PathBuf {

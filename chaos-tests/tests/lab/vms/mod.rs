@@ -31,7 +31,7 @@ fn layout(servers: u8) -> Layout {
         applications: true,
         servers: Layout::of(&[], servers).servers,
         server_extra,
-        ..Layout::default()
+        ..Layout::default().short_timeouts()
     }
 }
 
