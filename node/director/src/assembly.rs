@@ -43,7 +43,7 @@ use super::calls::lines::Lines;
 use super::calls::peer_check::PeerCheck;
 use super::control::driver::drive;
 use super::control::shared::SharedControl;
-use super::core::{Core, SharedCore};
+use super::core::{Core, Handles, SharedCore};
 use super::error::DirectorError;
 use super::health;
 use super::inspection::InspectionEndpoint;
@@ -134,7 +134,7 @@ impl Director {
         let failure = store.log.failure();
         let raft = raft::start(&config, lease, (own.id, settings), network, store.log, store.machine).await?;
         let ((control, inbox), (tables, to_publish)) = (SharedControl::new(control), watch::channel(0));
-        let core = Arc::new(Core {
+        let core = Arc::new(Core::from(Handles {
             own: own.name.clone(),
             own_id: own.id,
             store_id,
@@ -163,7 +163,7 @@ impl Director {
             restart: Default::default(),
             voters: tokio::sync::Mutex::default(),
             config,
-        });
+        }));
         core.peers.history.stays.store(stays, Ordering::Relaxed);
         let mut director = Self { core: core.clone(), parts: JoinSet::new() };
         director.parts.spawn(async { format!("store: {}", failure.await) });

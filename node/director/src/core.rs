@@ -1,5 +1,7 @@
 //! The handles that all parts of a director share.
 
+use std::borrow::Borrow;
+use std::ops::Deref;
 use std::sync::{Arc, OnceLock};
 
 use openraft::async_runtime::WatchReceiver;
@@ -29,7 +31,25 @@ pub use twinrail_common::clock::unix_millis;
 
 pub type SharedCore = Arc<Core>;
 
-pub struct Core {
+/// Dereferences to [`Handles`]. The trait object only shortens the build: without it, the compiler proves again for each
+/// gRPC method that every type below the handles is `Send` and `Sync`.
+pub struct Core(Box<dyn Borrow<Handles> + Send + Sync>);
+
+impl From<Handles> for Core {
+    fn from(handles: Handles) -> Self {
+        Self(Box::new(handles))
+    }
+}
+
+impl Deref for Core {
+    type Target = Handles;
+
+    fn deref(&self) -> &Handles {
+        (*self.0).borrow()
+    }
+}
+
+pub struct Handles {
     pub config: DirectorConfig,
     pub own: Name,
     pub own_id: u64,

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures::future::{BoxFuture, FutureExt};
 use openraft::async_runtime::WatchReceiver;
 use openraft::metrics::RaftServerMetrics;
 use openraft::type_config::alias::WatchReceiverOf;
@@ -19,7 +20,7 @@ use twinrail_raft_store::state::{Operation, State};
 
 use super::feed::{Changes, watch};
 use super::message::{Answer, AskError, CallError, Intent, LeaderRequest, NotLeader, WatchError, new_request_id};
-use crate::core::Core;
+use crate::core::{Core, Handles};
 use crate::placement::planning::unreadable;
 use crate::servers::hub::VhbaReport;
 use crate::status::ClusterStatus;
@@ -45,28 +46,32 @@ impl Cluster {
 
     /// Does what the client wants, wherever the leader is. Keeps trying over an election until the deadline: every attempt
     /// carries the same request id, so that a change whose answer was lost is not made twice.
-    pub(crate) async fn call(&self, mut request: LeaderRequest, deadline: Instant) -> Answer {
-        let started = Instant::now();
-        let mut leaders = Leaders::of(&self.core);
-        let mut asked = false;
-        loop {
-            match self.attempt(&request, deadline).await {
-                Ok(Err(CallError::Deposed)) | Err(AskError::Lost) => asked = true,
-                Ok(Err(CallError::HandedOver { to })) => {
-                    asked = true;
-                    request.intent = request.intent.handed_over(to);
+    ///
+    /// The future is boxed so that the compiler checks it once, and not again for each gRPC method.
+    pub(crate) fn call(&self, mut request: LeaderRequest, deadline: Instant) -> BoxFuture<'_, Answer> {
+        Box::pin(async move {
+            let started = Instant::now();
+            let mut leaders = Leaders::of(&self.core);
+            let mut asked = false;
+            loop {
+                match self.attempt(&request, deadline).await {
+                    Ok(Err(CallError::Deposed)) | Err(AskError::Lost) => asked = true,
+                    Ok(Err(CallError::HandedOver { to })) => {
+                        asked = true;
+                        request.intent = request.intent.handed_over(to);
+                    }
+                    Ok(answer) => return answer,
+                    Err(AskError::NotLeader) => {}
                 }
-                Ok(answer) => return answer,
-                Err(AskError::NotLeader) => {}
+                leaders.wait(deadline).await;
+                if Instant::now() >= deadline {
+                    return Err(match asked {
+                        true => CallError::DeadlineExceeded,
+                        false => CallError::NoLeader { waited: started.elapsed() },
+                    });
+                }
             }
-            leaders.wait(deadline).await;
-            if Instant::now() >= deadline {
-                return Err(match asked {
-                    true => CallError::DeadlineExceeded,
-                    false => CallError::NoLeader { waited: started.elapsed() },
-                });
-            }
-        }
+        })
     }
 
     /// A call that a director makes by itself, or for an agent.
@@ -115,7 +120,7 @@ impl Cluster {
     /// The state as it is now: linearizable (Raft's ReadIndex), unless the caller is content with what this director has.
     pub async fn read(&self, stale_ok: bool, deadline: Instant) -> Result<StateRef<'_>, CallError> {
         if !stale_ok {
-            Box::pin(self.catch_up(deadline)).await?;
+            self.catch_up(deadline).boxed().await?;
         }
         Ok(self.core.state.read())
     }
@@ -197,7 +202,7 @@ impl Cluster {
 
     /// What is wrong with this director's machine.
     pub fn own_problems(&self) -> Vec<Problem> {
-        let Core { config, own, .. } = &*self.core;
+        let Handles { config, own, .. } = &**self.core;
         let name = config.name_in_file.as_ref().map(|it| {
             format!(
                 "its configuration still uses the old name '{it}', which remains valid: set `name = \"{own}\"` there, \

@@ -20,7 +20,7 @@ use super::branch::{self, read_branches, write_branches};
 use super::codec::{decode, encode};
 use super::high_water::{APPLIED_KEY, HOLDS_KEY, Position};
 use super::history::{self, parted_logs};
-use crate::core::{Core, SharedCore};
+use crate::core::{Handles, SharedCore};
 
 /// The largest message of the internal services: an append of the most entries that openraft batches.
 pub const MAX_MESSAGE: usize = 64 << 20;
@@ -61,7 +61,7 @@ impl RaftEndpoint {
 
     /// Whether it comes from a director of the same cluster. One without a state takes whatever it gets.
     fn check_branch<T>(&self, request: &Request<T>) -> Result<(), Status> {
-        let Core { config, state, peers, .. } = &*self.core;
+        let Handles { config, state, peers, .. } = &**self.core;
         let own = {
             let state = state.read();
             state.cluster().map(|_| state.branch())
@@ -190,7 +190,7 @@ impl RaftService for RaftEndpoint {
         &self,
         request: Request<DescribeStoreRequest>,
     ) -> Result<Response<DescribeStoreResponse>, Status> {
-        let Core { config, raft, state, peers, .. } = &*self.core;
+        let Handles { config, raft, state, peers, .. } = &**self.core;
         let &DescribeStoreRequest { seen, branch, lacks, newest: theirs, ref branches } = request.get_ref();
         let asking = request.metadata().get(DIRECTOR_KEY).and_then(|it| it.to_str().ok()?.parse().ok());
         if branch == state.read().branch() {
