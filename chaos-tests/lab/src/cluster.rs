@@ -145,12 +145,17 @@ impl Lab {
         self.wait_for_directors()
     }
 
-    fn wait_for_directors(&self) -> Result<Cli> {
+    /// Waits until all directors vote and have the state, and one leads.
+    pub fn wait_for_directors(&self) -> Result<Cli> {
         let names = self.layout.director_names();
         let cli = self.cli(names.first().context("the lab has no directors")?)?;
         cli.wait_for_cluster(ELECTS_WITHIN, |cluster| {
             !cluster.leader.is_empty() && names.iter().all(|name| cluster.is_alive(name))
         })?;
+        // A voter may still lack the last steps of the bootstrap. A linearizable read waits until it has applied them.
+        for name in &names {
+            self.cli(name)?.wait_until("server list", ELECTS_WITHIN, Value::is_array)?;
+        }
         Ok(cli)
     }
 

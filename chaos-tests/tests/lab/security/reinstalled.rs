@@ -25,6 +25,7 @@ fn ca_key(lab: &Lab, director: &str) -> Option<Vec<u8>> {
 fn a_reinstalled_first_director_asks_for_a_token_and_joins_the_recovered_cluster() -> Result<()> {
     in_lab(Layout::with_servers(0), |lab| {
         bootstrap(lab)?;
+        lab.wait_for_directors()?;
         ["d1", "d2"].into_iter().try_for_each(|name| lose_store(lab, name))?;
         ["d1", "d2"].into_iter().try_for_each(|name| start(lab, name))?;
         says(lab, "d1", "director d3 already has a CA. Run `twinrail token create --director d1` there")?;
@@ -49,6 +50,7 @@ fn a_reinstalled_first_director_asks_for_a_token_and_joins_the_recovered_cluster
 fn directors_rejoin_a_cluster_that_was_recovered_on_a_director_that_they_do_not_list() -> Result<()> {
     in_lab(Layout::with_servers(0), |lab| {
         bootstrap(lab)?;
+        lab.wait_for_directors()?;
         ["d1", "d2"].into_iter().try_for_each(|name| lose_store(lab, name))?;
         for (name, listed) in [("d1", 1), ("d2", 2)] {
             lab.start_with(name, |file| {
