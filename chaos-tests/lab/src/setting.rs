@@ -22,11 +22,14 @@ const PATIENCE: u32 = 6;
 const SLOWER: u32 = 6;
 /// The same for a lab that runs beside others.
 const SLOWER_BESIDE_OTHERS: u32 = 10;
-/// Timeouts that outlast the stalls of a busy or emulated machine. Fewer hellos also save CPU time.
+/// Timeouts that outlast the stalls of a busy or emulated machine.
 const CALM: [(&str, i64); 4] =
     [("hello_interval_ms", 100), ("missed_hellos", 8), ("director_lost_after_ms", 800), ("lease_ms", 8_000)];
+/// The same timeouts with half as many hellos, which are much of an idle cluster's work.
+const CALM_AND_CHEAP: [(&str, i64); 4] =
+    [("hello_interval_ms", 200), ("missed_hellos", 4), ("director_lost_after_ms", 800), ("lease_ms", 8_000)];
 /// The shortest timeouts that a cluster keeps beside other labs.
-const SHORT: [(&str, i64); 3] = [("hello_interval_ms", 60), ("director_lost_after_ms", 240), ("lease_ms", 2_400)];
+const SHORT: [(&str, i64); 3] = [("hello_interval_ms", 80), ("director_lost_after_ms", 240), ("lease_ms", 2_400)];
 /// The product's defaults.
 const LEASE_MS: i64 = 1_500;
 const DIRECTOR_LOST_AFTER_MS: i64 = 80;
@@ -92,7 +95,7 @@ pub fn measures() -> Measures {
 /// The failure-detection and lease timeouts of a lab's machines.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Timeouts {
-    /// `Calm` for tests, which share the machine. `Product` for the demo and the benchmarks, which run alone.
+    /// As long as `Calm` for tests, which share the machine. `Product` for the demo and the benchmarks, which run alone.
     Default,
     /// Long enough that a stall of the machine causes no failover.
     Calm,
@@ -113,7 +116,7 @@ impl Timeouts {
         match self {
             Self::Calm => &CALM,
             Self::Default | Self::Short if is_emulated => &CALM,
-            Self::Default if is_shared => &CALM,
+            Self::Default if is_shared => &CALM_AND_CHEAP,
             Self::Short if is_shared => &SHORT,
             Self::Default | Self::Short | Self::Product => &[],
         }
@@ -163,7 +166,7 @@ mod tests {
 
     #[test]
     fn tests_are_calm_by_default_and_benchmarks_use_the_products_timeouts() {
-        assert_eq!(Timeouts::Default.select(false, true), CALM);
+        assert_eq!(Timeouts::Default.select(false, true), CALM_AND_CHEAP);
         assert_eq!(Timeouts::Default.select(false, false), []);
         assert_eq!(Timeouts::Short.select(false, true), SHORT);
         assert_eq!(Timeouts::Short.select(true, false), CALM);

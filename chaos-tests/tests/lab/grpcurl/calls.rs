@@ -231,8 +231,8 @@ pub const CALLS: &[Call] = &[
     answers("DirectorService/ResumeDirector", r#"{"name": "directors/{not:home}"}"#, &[("/director/adminState", r#""ADMIN_STATE_ENABLED""#)]),
     answers(
         "ClusterService/UpdateCluster",
-        r#"{"cluster": {"timing": {"missedHellos": 4}}}"#,
-        &[("/cluster/timing/missedHellos", "4"), ("/outcome/effects/0/field", r#""timing""#)],
+        r#"{"cluster": {"timing": {"missedHellos": 3}}}"#,
+        &[("/cluster/timing/missedHellos", "3"), ("/outcome/effects/0/field", r#""timing""#)],
     ),
     answers("ClusterService/Rebalance", "{}", &[("/outcome/effects/0/field", r#""home""#)]),
     answers("FailoverService/ListFailovers", r#"{"pageSize": 1}"#, &[("/failovers/0/rebalance", "{}"), ("/failovers/0/moves/0/from", r#""directors/{neither:home}""#), ("/failovers/0/moves/1", "null")]),
