@@ -21,9 +21,11 @@ impl Site {
     /// Sixteen flows, so that both rails get some.
     fn assert_passes_full_size(&self, from: &str, (to, address): (&str, &str)) {
         eventually("small frames pass", || self.pings(from, address));
-        let receiver = self.socket(to, "0.0.0.0:9");
+        // A fixed port may still be in use: a child of another test inherits each socket until it calls exec.
+        let receiver = self.socket(to, "0.0.0.0:0");
+        let port = receiver.local_addr().unwrap().port();
         for _ in 0..16 {
-            self.socket(from, "0.0.0.0:0").send_to(&[7; 1472], (address, 9)).unwrap();
+            self.socket(from, "0.0.0.0:0").send_to(&[7; 1472], (address, port)).unwrap();
             assert_eq!(receive(&receiver), [7; 1472], "from {from} to {to}");
         }
     }

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::sync::mpsc::{Receiver, channel};
 use std::time::{Duration, Instant};
 
+use rustix::fs::{CWD, FileType, Mode, mknodat};
 use twinrail_storage::nbd::{
     BlockDevice, Export, MemoryDevice, Offer, Owner, Replies, Request, Server, ServerConfig, ServerError, SocketError,
     Ticket,
@@ -207,8 +208,8 @@ fn the_sockets_file_has_its_mode_and_owner() {
 fn a_dead_socket_is_replaced_and_a_living_one_is_not() {
     let folder = tempfile::tempdir().expect("a folder");
     let path = folder.path().join("s");
-    // Dropped by the standard library without being removed, as a killed process leaves it.
-    drop(UnixListener::bind(&path).expect("bound"));
+    // A socket file as a killed process leaves it. A dropped listener could live on in a child of another test.
+    mknodat(CWD, &path, FileType::Socket, Mode::RWXU, 0).expect("created");
     let first = Server::start(&config(&path), memory()).expect("the dead one is replaced");
     let second = Server::start(&config(&path), memory()).map(|_| ());
     assert!(matches!(second, Err(ServerError::Socket(SocketError::Served(it))) if it == path));
