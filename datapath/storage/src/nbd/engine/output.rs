@@ -82,7 +82,7 @@ mod tests {
             while !output.is_empty() {
                 let mut room = [IoSlice::new(&[]); 2];
                 let count = output.slices(&mut room);
-                let now = room[..count].iter().flat_map(|it| it.to_vec()).collect::<Vec<u8>>();
+                let now = room[..count].iter().map(|slice| &slice[..]).collect::<Vec<_>>().concat();
                 let now = &now[..now.len().min(step)];
                 sent.extend_from_slice(now);
                 let length = now.len();

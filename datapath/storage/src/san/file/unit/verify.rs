@@ -41,6 +41,10 @@ impl LogicalUnit {
     /// MISCOMPARE points at the first byte that differs.
     pub(super) fn compare(&self, lba: u64, blocks: u32, expected: &[u8]) -> Result<(), Refusal> {
         let found = self.disk.read(lba, blocks).map_err(|error| self.read_failure(lba, error))?;
+        // This is much faster than the search below.
+        if found == expected {
+            return Ok(());
+        }
         match found.iter().zip(expected).position(|(found, expected)| found != expected) {
             None => Ok(()),
             Some(offset) => {
