@@ -16,8 +16,8 @@ use twinrail_lab::{Cli, Lab, Layout, Process, shell};
 use super::BOOTS_WITHIN;
 use super::machine::Machine;
 use crate::harness::in_lab;
+use crate::manual::read_page;
 
-const PAGE: &str = include_str!("../../../../docs/how-to/diskless.md");
 const INSTALL: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/lab/diskless/install.sh");
 const LUN_MEBIBYTES: u64 = 2048;
 const ADDRESS: [u8; 4] = [10, 70, 0, 20];
@@ -70,7 +70,8 @@ fn serve_image(lab: &Lab, cli: &Cli) -> Result<Process> {
     let mut build = lab.command("d1", cli.program(), &["server", "build-image", "twinrail.efi"])?;
     build.args(["--scripts", "builder/usr/share/twinrail/boot", "--kernel", "system/vmlinuz", "--append", PARAMETERS]);
     shell::run(build.current_dir(lab.run_dir()))?;
-    let configuration = PAGE.split("```").find_map(|block| block.strip_prefix("ini\n")).context("no configuration")?;
+    let page = read_page("how-to/diskless.md")?;
+    let configuration = page.split("```").find_map(|block| block.strip_prefix("ini\n")).context("no configuration")?;
     std::fs::write(lab.run_dir().join("pxe.conf"), configuration.replace("/srv/tftp", &directory.to_string()))?;
     let line = format!(
         "--keep-in-foreground --user=root --log-facility=- --pid-file= --conf-file={directory}/pxe.conf \

@@ -86,7 +86,7 @@ fn array_for(lab: &Lab, page: &str, mebibytes: u64) -> Result<Array> {
     Ok(array)
 }
 
-fn read_page(name: &str) -> Result<String> {
+pub fn read_page(name: &str) -> Result<String> {
     std::fs::read_to_string(format!("{SOURCE}/docs/{name}")).with_context(|| format!("cannot read {name}"))
 }
 

@@ -13,8 +13,9 @@ use twinrail_lab::array::Array;
 use twinrail_lab::scenario::network_lines;
 use twinrail_lab::{Lab, Layout, storage};
 
+use crate::manual::read_page;
+
 const WITHIN: Duration = Duration::from_secs(40);
-const PAGE: &str = include_str!("../../../../docs/how-to/vms.md");
 /// The page's values, and those for a lab without KVM and SSH.
 const REPLACED: [(&str, &str); 4] = [
     ("type='kvm'", "type='qemu'"),
@@ -52,7 +53,8 @@ fn start(lab: &mut Lab) -> Result<Array> {
 
 /// The page's shell block with these words.
 fn block(words: &str) -> Result<String> {
-    let found = PAGE.split("```").filter_map(|it| it.strip_prefix("sh\n")).find(|it| it.contains(words));
+    let page = read_page("how-to/vms.md")?;
+    let found = page.split("```").filter_map(|it| it.strip_prefix("sh\n")).find(|it| it.contains(words));
     let text = found.with_context(|| format!("the page has no block with `{words}`"))?.trim().to_owned();
     Ok(REPLACED.iter().fold(text, |text, (page, lab)| text.replace(page, lab)))
 }
