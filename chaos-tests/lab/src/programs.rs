@@ -45,9 +45,12 @@ pub fn build_release(commit: &str) -> Result<PathBuf> {
     Ok(shell::run(Command::new(script).arg(commit))?.trim().into())
 }
 
+pub fn version_of(program: &Path) -> Result<String> {
+    Ok(shell::run(Command::new(program).arg("--version"))?.trim().replace("twinrail ", ""))
+}
+
 /// Copies the build that `TWINRAIL_OTHER_BIN` names, or else the product with another version text. Returns its version.
 pub fn copy_as_other_build(program: &Path, copy: &Path) -> Result<String> {
-    let version_of = |it: &Path| Ok(shell::run(Command::new(it).arg("--version"))?.trim().replace("twinrail ", ""));
     if let Some(other) = std::env::var_os("TWINRAIL_OTHER_BIN") {
         shell::run(Command::new("cp").arg(other).arg(copy))?;
         return version_of(copy);

@@ -1,4 +1,4 @@
-//! `cluster upgrade`, and the upgrade from 0.2 with a rollback, under TCP traffic, disk I/O and API writes.
+//! `cluster upgrade`, and upgrades from earlier releases with a rollback, under TCP traffic, disk I/O and API writes.
 
 use std::os::unix::fs::{PermissionsExt, symlink};
 use std::path::{Path, PathBuf};
@@ -9,10 +9,10 @@ use anyhow::{Context, Result, anyhow, ensure};
 use serde_json::Value;
 use twinrail_lab::consistency::running::RunningLoad;
 use twinrail_lab::measure::clock;
-use twinrail_lab::programs::{build_release, copy_as_other_build};
+use twinrail_lab::programs::{build_release, copy_as_other_build, version_of};
 use twinrail_lab::scenario::{RETURNS_WITHIN, Scenario, flowed_on, longest_gap_ms, wait_until};
 use twinrail_lab::storage::{PROFILE, add_array};
-use twinrail_lab::{Cli, Lab, Layout, remnants};
+use twinrail_lab::{Cli, Lab, Layout, remnants, setting};
 
 use crate::upgrade::{replace, replace_director};
 
@@ -106,6 +106,7 @@ fn wait_for_upgrade(cli: &Cli, words: &str) -> Result<String> {
 #[ignore = "it builds 0.2: `make test-long` runs it"]
 fn an_upgrade_from_0_2_can_be_rolled_back_until_it_is_finalised() -> Result<()> {
     let _turn = remnants::turn()?;
+    setting::share();
     let (old, mut lab) = (Some(build_release("4c43745")?), Lab::build(layout())?);
     for machine in lab.layout.directors_and_servers() {
         lab.launch(&machine)?.program = old.clone();
@@ -142,6 +143,66 @@ fn an_upgrade_from_0_2_can_be_rolled_back_until_it_is_finalised() -> Result<()> 
         cli.run_all([new_feature, "qos enforce"])?;
         cli.wait_until("cluster show", RETURNS_WITHIN, |it| it["upgradeUnfinalized"].is_null()).map(drop)
     })
+}
+
+#[test]
+#[ignore = "it builds 0.3: `make test-long` runs it"]
+fn from_0_3_and_back() -> Result<()> {
+    upgrade_and_roll_back("f94077c")
+}
+
+#[test]
+#[ignore = "it builds 0.4: `make test-long` runs it"]
+fn from_0_4_and_back() -> Result<()> {
+    upgrade_and_roll_back("71a04af")
+}
+
+/// Upgrades a cluster of this release with `cluster upgrade`, rolls it back, upgrades it again and finalises it.
+fn upgrade_and_roll_back(release: &str) -> Result<()> {
+    // The build would starve other labs.
+    let _turn = remnants::turn()?;
+    setting::share();
+    let old = build_release(release)?;
+    let mut lab = Lab::build(layout())?;
+    let new = lab.programs.twinrail()?.to_owned();
+    for director in DIRECTORS {
+        lab.launch(director)?.program = Some(install(&lab, director, &old)?);
+    }
+    lab.launch("s1")?.program = Some(old.clone());
+    under_load(lab, |scenario| {
+        let lab = &mut scenario.lab;
+        restart_directors_into(lab, &new)?;
+        restart_agent_into(lab, &new)?;
+
+        restart_agent_into(lab, &old)?;
+        restart_directors_into(lab, &old)?;
+
+        restart_directors_into(lab, &new)?;
+        restart_agent_into(lab, &new)?;
+        let cli = lab.any_cli()?;
+        cli.run_past_refusal("cluster finalize", "does not support", RETURNS_WITHIN)?;
+        cli.wait_until("cluster show", RETURNS_WITHIN, |cluster| cluster["upgradeUnfinalized"].is_null())?;
+        cli.run("profile update web-1 --description upgraded").map(drop)
+    })
+}
+
+fn restart_directors_into(lab: &Lab, program: &Path) -> Result<()> {
+    for director in DIRECTORS {
+        install(lab, director, program)?;
+    }
+    let cli = workstation(lab)?;
+    wait_until(STEP_WITHIN, "healthy directors", || Ok(cli.run("cluster upgrade --dry-run").is_ok()))?;
+    cli.run("cluster upgrade")?;
+    let version = version_of(program)?;
+    cli.wait_until("director list", RETURNS_WITHIN, |list| list.to_string().matches(&version).count() == 3)?;
+    same_state(lab)
+}
+
+fn restart_agent_into(lab: &mut Lab, program: &Path) -> Result<()> {
+    replace(lab, "s1", Some(program.to_owned()))?;
+    let version = version_of(program)?;
+    lab.any_cli()?.wait_until("server show s1", RETURNS_WITHIN, |server| server.to_string().contains(&version))?;
+    lab.wait_for_kernel("web-1")
 }
 
 fn layout() -> Layout {

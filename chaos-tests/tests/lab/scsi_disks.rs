@@ -26,6 +26,16 @@ const EXCLUSIVE_ACCESS: u8 = 3;
 #[test]
 #[ignore = "needs TCMU: `make test-guest` runs it"]
 fn fio_notices_no_agent_kill_and_no_takeover() -> Result<()> {
+    run_fio_through(FAULTS)
+}
+
+#[test]
+#[ignore = "needs TCMU: `make test-guest` runs it"]
+fn short_series() -> Result<()> {
+    run_fio_through(2)
+}
+
+fn run_fio_through(faults: usize) -> Result<()> {
     with_disks(1, |lab, cli| {
         let device = disk(cli, VHBA)?;
         let sysfs = Path::new("/sys/block").join(device.file_name().context("no device")?);
@@ -33,7 +43,7 @@ fn fio_notices_no_agent_kill_and_no_takeover() -> Result<()> {
         let writes = || Ok(read("stat")?.split_whitespace().nth(4).context("no statistics")?.parse()?);
         let (mut fio, sequence) = (Fio::on_device(lab, "s1", &device)?, read("diskseq")?);
         let mut plans = series(1);
-        for round in 1..=FAULTS {
+        for round in 1..=faults {
             lab.kill("s1")?;
             lab.start("s1")?;
             while take_over(lab, plans.next().context("no fault")?, writes)?.is_none() {}

@@ -40,22 +40,29 @@ const FAULTS: [Fault; 5] =
 
 #[test]
 #[ignore = "runs in the guest"]
+fn short_series() -> Result<()> {
+    ensure!(run(false, false, 2)?.is_clean());
+    Ok(())
+}
+
+#[test]
+#[ignore = "runs in the guest"]
 fn first_login_wins() -> Result<()> {
-    ensure!(run(false, false)?.is_clean());
+    ensure!(run(false, false, TAKEOVERS)?.is_clean());
     Ok(())
 }
 
 #[test]
 #[ignore = "runs in the guest"]
 fn second_login_wins() -> Result<()> {
-    ensure!(run(true, false)?.is_clean());
+    ensure!(run(true, false, TAKEOVERS)?.is_clean());
     Ok(())
 }
 
 #[test]
 #[ignore = "runs in the guest"]
 fn without_the_reset_the_check_finds_late_writes() -> Result<()> {
-    let verdict = run(false, true)?;
+    let verdict = run(false, true, TAKEOVERS)?;
     ensure!(verdict.stale + verdict.lost > 0, "the check proves nothing");
     Ok(())
 }
@@ -90,14 +97,14 @@ fn a_stand_in_logs_in_without_a_quorum() -> Result<()> {
 }
 
 /// The policy is declared only where the first login wins: the other one must be safe without a declaration.
-fn run(second_login_wins: bool, skip_fence: bool) -> Result<Verdict> {
+fn run(second_login_wins: bool, skip_fence: bool, takeovers: usize) -> Result<Verdict> {
     let mut array = FcArray::start()?;
     array.fabric.switch().second_login_wins = second_login_wins;
     Lab::with(layout(1, &format!("trial.skip_fence = {skip_fence}"))?, |lab| {
         let cli = deploy(lab, &mut array, if second_login_wins { "" } else { ",first-login-wins" }, Some(SLOWNESS))?;
         let load = RunningLoad::start_paced(&lab.export(&cli, 1)?, 1, load_rest())?;
         let (mut spans, mut answers) = (Vec::new(), 0);
-        for &fault in FAULTS.iter().cycle().take(TAKEOVERS).take_while(|_| load.shared.violations() == 0) {
+        for &fault in FAULTS.iter().cycle().take(takeovers).take_while(|_| load.shared.violations() == 0) {
             // Without the reset, the late writes land after the takeover, and the load needs time to meet them.
             let commands = if skip_fence { 4 * COMMANDS } else { COMMANDS };
             wait_until(WITHIN, "the load to continue", || Ok(load.progress()? > answers + commands))?;
