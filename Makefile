@@ -1,24 +1,30 @@
 # Twinrail. Start with `make demo` and `make test`. Both require Debian 12, Rust and root.
 
-.PHONY: help demo test test-long test-share list-share test-guest scale deps packages grpcurl bench-deps release sim
+.PHONY: help demo test lint test-rest test-all test-long test-share list-share test-guest scale deps release sim
 .PHONY: sim-bugs sim-full sim-full-bugs model model-rules vhba-check chaos bench bench-api bench-lan bench-failover
-.PHONY: bench-vhba bench-qos bench-cpu bench-web deb deb-packages web web-packages
+.PHONY: bench-vhba bench-qos bench-cpu bench-web deb web grpcurl lab-deps bench-deps
 
-# Incremental compilation costs time and gigabytes, so use it only if cargo has already created its cache.
-ifeq ($(wildcard target/debug/incremental/*),)
-export CARGO_INCREMENTAL = 0
-endif
+# Installs sections of debian-packages.txt.
+DEPS = chaos-tests/scripts/deps
+
+# Cargo derives the features from the selected packages, so all optimised test programs select the same ones. The
+# full-stack simulator is not among them: benchmarks must not run on a tokio with its simulated clock.
+BUILD_RELEASE = cargo build --release --locked --workspace --exclude twinrail-sim-full
 
 help:
 	@echo 'make demo            run three directors and servers with real traffic, and cut their power; under 90 s after the build'
 	@echo 'make demo STAY=1     keep the lab running after the demo, until Ctrl-C'
-	@echo 'make test            run the linters and the regular tests; TEST="lab power_cuts::" selects tests'
+	@echo 'make test            run the unit and property tests, and one lab test for each main promise'
+	@echo 'make test TEST=...   run one test program, with a filter: TEST="lab power_cuts::" or TEST="lib reconciler"'
+	@echo 'make lint            run clippy, and check the web UI and the generated files'
+	@echo 'make test-rest       run the other lab tests, the browser, and short runs of the simulators, the models and the guest'
+	@echo 'make test-all        run test, lint and test-rest: what every commit must pass'
 	@echo 'make test-long       run the slow tests that have not passed yet for these files; STEPS="sim guest-*" selects steps'
 	@echo 'make test-share      run the share of the ignored tests that CI runs for this commit; SHARE=3 selects another'
-	@echo 'make list-share      print the tests of that share without running them; COMMIT=main, SHARE=3 or SHARE=all'
+	@echo 'make list-share      build the tests, and print those of that share; COMMIT=main, SHARE=3 or SHARE=all'
 	@echo 'make release         build optimised test binaries in target/release'
 	@echo 'make deb             build the Debian packages in target/debian; VERSION=0.5.0 overrides their version'
-	@echo 'make test-guest      run the lab on RDMA rails (Soft-RoCE) under QEMU; TRIAL=rdma_cluster selects tests'
+	@echo 'make test-guest      test RDMA, Fibre Channel, TCMU and LIO under QEMU; TRIAL=rdma_cluster selects tests'
 	@echo 'make sim             simulate clusters with random faults on a virtual clock; SEEDS=1000, or SEED=7 for one run'
 	@echo 'make sim-bugs        check that the simulator finds each deliberate bug'
 	@echo 'make sim-full        simulate with real directors, openraft and gRPC; SEEDS=200, or SEED=7 for one run'
@@ -36,58 +42,67 @@ help:
 	@echo 'make bench-qos       measure guarantees and limits on congested links; SCENE=to-server,limit selects scenes'
 	@echo 'make bench-web       measure the web UI during failovers, and with 500 servers'
 	@echo 'make web             rebuild node/web/dist after a change to the web UI or to a .proto file'
-	@echo 'make deps            install the packages in debian-packages.txt; the other targets do this when needed'
+	@echo 'make deps            install what test-all needs; each target installs its own packages when needed'
 
-# Naming a test makes cargo select the same features as `make test`, so both targets share one build.
-demo: | packages $(if $(STAY),grpcurl)
-	@cargo build --locked --workspace --bin twinrail --bin lab --bin demo --test workspace_rules
-	@sync  # else the directors' disks still wait for what the build wrote
+# With --workspace, cargo selects the same features as for the tests, so they share this build.
+demo: $(if $(STAY),grpcurl)
+	@$(DEPS) build lab
+	@cargo build --locked --workspace --bin twinrail --bin lab --bin demo
+	@sync  # Otherwise the directors' first writes wait for those of the build.
 	@STAY=$(STAY) target/debug/demo
 
-test: deps
-	@TEST='$(TEST)' chaos-tests/scripts/test
+test:
+	@$(if $(TEST),TEST='$(TEST)' chaos-tests/scripts/test-one,chaos-tests/scripts/test quick)
 
-test-long: deps deb-packages
-	@chaos-tests/scripts/deps containers
-	@chaos-tests/scripts/deps postgresql
-	@chaos-tests/scripts/deps diskless
+lint:
+	@chaos-tests/scripts/test lint
+
+test-rest:
+	@chaos-tests/scripts/test rest
+
+test-all:
+	@chaos-tests/scripts/test quick lint rest
+
+test-long: deps
+	@$(DEPS) deb containers postgresql diskless
 	@STEPS='$(STEPS)' chaos-tests/scripts/test-long
 
 test-share: deps
 	@SHARE='$(SHARE)' COMMIT='$(COMMIT)' chaos-tests/scripts/test-share
 
-list-share: | packages
+list-share:
+	@$(DEPS) build
 	@SHARE='$(SHARE)' COMMIT='$(COMMIT)' chaos-tests/scripts/test-share --list
 
-test-guest: deps
+test-guest:
+	@$(DEPS) build lab test guest
 	@chaos-tests/scripts/test-guest $(TRIAL)
 
-deps: packages web-packages grpcurl
+deps: grpcurl
+	@$(DEPS) build lab test lint guest test-all web browser
 
-web-packages: packages
-	@chaos-tests/scripts/deps web
-
-web: web-packages
-	@node/web/run build
-
-packages:
-	@chaos-tests/scripts/deps
-
-grpcurl: packages
-	@chaos-tests/scripts/grpcurl
+lab-deps:
+	@$(DEPS) build lab test
 
 bench-deps:
-	@chaos-tests/scripts/deps bench
+	@$(DEPS) bench
 
-release: | packages
-	@cargo build --release --locked -p twinrail -p twinrail-lab -p twinrail-chaos-tests
+grpcurl:
+	@chaos-tests/scripts/grpcurl
+
+web:
+	@$(DEPS) web
+	@node/web/run build
+
+PROGRAMS = twinrail lab demo chaos guest vhba-check
+
+release: | lab-deps
+	@$(BUILD_RELEASE) $(PROGRAMS:%=--bin %)
 	@chaos-tests/scripts/symbols target/release/twinrail
 
-deb-packages:
-	@chaos-tests/scripts/deps deb
-
 # Only the product is selected, so that no test package enables the feature `testing`.
-deb: deb-packages
+deb:
+	@$(DEPS) build deb
 	@cargo build --release --locked -p twinrail
 	@node/debian/build target/release/twinrail target/debian $(VERSION)
 
@@ -95,18 +110,21 @@ SEEDS ?= 1000
 
 # Does not require root.
 sim sim-bugs:
-	@cargo build --release --locked -p twinrail -p twinrail-lab -p twinrail-chaos-tests -p twinrail-sim --bin sim
+	@$(DEPS) build
+	@$(BUILD_RELEASE) --bin sim
 	@target/release/sim $(if $(filter sim-bugs,$@),--bugs --seeds 200,$(if $(SEED),--seed $(SEED),--seeds $(SEEDS)))
 
 # Requires gcc: each simulation is a process with a preloaded library that derives all randomness from the seed.
 sim-full: SEEDS = 200
 sim-full sim-full-bugs:
-	@cargo build --release --locked -p twinrail-sim-full
+	@$(DEPS) build
+	@cargo build --release --locked --workspace --bin sim-full
 	@target/release/sim-full $(if $(filter sim-full-bugs,$@),--bugs --seeds 40,$(if $(SEED),--seed $(SEED),--seeds $(SEEDS)))
 
 # Does not require root.
 model model-rules:
-	@cargo build --release --locked -p twinrail -p twinrail-lab -p twinrail-chaos-tests -p twinrail-sim --bin model
+	@$(DEPS) build
+	@$(BUILD_RELEASE) --bin model
 	@target/release/model $(if $(filter model-rules,$@),$(if $(RULE),--without $(RULE),--rules),$(if $(MODEL),--only $(MODEL)))
 
 CHECK_SEEDS = 1,2,3,4
@@ -114,13 +132,14 @@ TAKEOVERS ?= 50
 ARRAY ?= tgt
 
 vhba-check: release
+	@$(if $(filter lio,$(ARRAY)),$(DEPS) guest)
 	@$(if $(filter lio,$(ARRAY)),TWINRAIL_LAB_EMULATED=1 target/release/guest run --timeout 14400 --) \
 		target/release/vhba-check --array $(ARRAY) --seed $(or $(SEED),$(CHECK_SEEDS)) --takeovers $(TAKEOVERS) \
 		$(if $(NO_QUORUM),--no-quorum)
 
 # MINUTES, SEED, FAULTS, ROUNDS, DIRECTORS, INVARIANTS, SCHEDULE, OLD_BINARY, REPORT: see `target/release/chaos --help`.
 chaos: release
-	@$(if $(POSTGRESQL),chaos-tests/scripts/deps postgresql)
+	@$(if $(POSTGRESQL),$(DEPS) postgresql)
 	@target/release/chaos $(if $(POSTGRESQL),--postgresql) $(if $(GRACE),--grace) \
 		$(if $(SCHEDULE)$(ROUNDS),,--minutes $(or $(MINUTES),$(if $(SOAK),60,10))) $(if $(ROUNDS),--rounds $(ROUNDS)) \
 		$(if $(SEED),--seed $(SEED)) $(if $(FAULTS),--faults $(FAULTS)) $(if $(INVARIANTS),--invariants $(INVARIANTS)) \
@@ -131,8 +150,8 @@ chaos: release
 SERVERS ?= 100
 HELLO ?= 100
 
-scale: | packages
-	@cargo build --release --locked -p twinrail -p twinrail-lab -p twinrail-chaos-tests -p twinrail-crowd
+scale: | lab-deps
+	@$(BUILD_RELEASE) --bin twinrail --bin lab --bin crowd
 	@target/release/crowd --servers $(SERVERS) --hello-interval-ms $(HELLO)
 
 bench bench-api bench-lan bench-failover bench-vhba: bench-deps
@@ -158,6 +177,7 @@ bench-cpu: release
 bench-qos: release
 	@target/release/lab bench qos $(if $(SCENE),--scene $(SCENE))
 
-bench-web: web-packages
-	@cargo build --release --locked -p twinrail -p twinrail-lab -p twinrail-chaos-tests -p twinrail-crowd
+bench-web: | lab-deps
+	@$(DEPS) web browser
+	@$(BUILD_RELEASE) --bin twinrail --bin lab --bin crowd
 	@target/release/crowd --web --servers 500 --hello-interval-ms 750

@@ -1,4 +1,4 @@
-//! The full-stack simulator's part of `make test`: all invariants hold in worlds of real directors, deliberate bugs are
+//! The full-stack simulator's part of `make test-all`: all invariants hold in worlds of real directors, deliberate bugs are
 //! found, and bad input is refused.
 
 use std::path::Path;

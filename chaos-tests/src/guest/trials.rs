@@ -65,7 +65,7 @@ pub struct TrialOptions {
     #[arg(long)]
     rails: Option<String>,
     /// Tests to run: forwarding, esp, verbs, rdma, rdma_cluster, rdma_disks, qos, vhba_check, fibre_channel, lio,
-    /// scsi_disks, agent, permits, or a subset such as verbs::delivery. iscsi_test_cu runs only if named.
+    /// scsi_disks, vhba, permits, or a subset such as verbs::delivery. iscsi_test_cu runs only if named.
     only: Vec<String>,
 }
 

@@ -19,7 +19,7 @@ fn nothing_acknowledged_is_lost_or_overwritten_through_takeovers_of_every_kind()
     stays_consistent(Make::Tgt, Slowness::harsh(1), if setting().emulated { TAKEOVERS_IN_THE_GUEST } else { TAKEOVERS })
 }
 
-/// `make test` has the same control without a cluster (`takeover::properties` in `failover`, `no-fence` in the simulator).
+/// `make test-all` has the same control without a cluster (`takeover::properties` in `failover`, `no-fence` in the simulator).
 #[test]
 #[ignore = "takes half a minute: `make test-long` runs it"]
 fn without_a_fence_the_same_check_finds_late_writes() -> Result<()> {

@@ -1,4 +1,4 @@
-//! The simulator's part of `make test`: all invariants hold, deliberate bugs are found, and bad input is refused.
+//! The simulator's part of `make test-all`: all invariants hold, deliberate bugs are found, and bad input is refused.
 
 use std::process::{Command, Output};
 use std::sync::atomic::{AtomicUsize, Ordering};

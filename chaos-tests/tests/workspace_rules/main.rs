@@ -1,6 +1,8 @@
 //! The workspace rules that no compiler checks: allowed dependencies, allowed places for `unsafe`, file length, and
 //! links in the documentation.
 
+mod budgets;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -68,6 +70,14 @@ struct Package {
     name: String,
     manifest_path: PathBuf,
     dependencies: Vec<Dependency>,
+    targets: Vec<Target>,
+}
+
+#[derive(Deserialize)]
+struct Target {
+    name: String,
+    kind: Vec<String>,
+    src_path: PathBuf,
 }
 
 #[derive(Deserialize)]
@@ -82,6 +92,14 @@ fn metadata() -> Result<Metadata> {
     let output = Command::new(env!("CARGO")).args(["metadata", "--no-deps", "--format-version=1"]).output()?;
     ensure!(output.status.success(), "`cargo metadata` failed: {}", String::from_utf8_lossy(&output.stderr));
     serde_json::from_slice(&output.stdout).context("`cargo metadata` says what is not understood")
+}
+
+/// Lists the packages of a build with their features, one on each line.
+fn features(packages: &str, edges: &str) -> Result<String> {
+    let arguments = ["tree", "--frozen", packages, edges, "--prefix=none", "--format={p} {f}"];
+    let output = Command::new(env!("CARGO")).args(arguments).output()?;
+    ensure!(output.status.success(), "`cargo tree` failed: {}", String::from_utf8_lossy(&output.stderr));
+    Ok(String::from_utf8(output.stdout)?.replace(" (*)", ""))
 }
 
 fn short(name: &str) -> &str {
@@ -140,10 +158,7 @@ fn proto_speaks_grpc_only_when_asked() -> Result<()> {
 /// `make deb` builds this selection.
 #[test]
 fn the_product_alone_is_built_without_test_doubles() -> Result<()> {
-    let arguments = ["tree", "--frozen", "--package=twinrail", "--edges=normal", "--prefix=none", "--format={p} {f}"];
-    let output = Command::new(env!("CARGO")).args(arguments).output()?;
-    ensure!(output.status.success(), "`cargo tree` failed: {}", String::from_utf8_lossy(&output.stderr));
-    let tree = String::from_utf8(output.stdout)?;
+    let tree = features("--package=twinrail", "--edges=normal")?;
     ensure!(tree.contains("twinrail-storage"), "the tree lacks the workspace's crates:\n{tree}");
     for line in tree.lines().filter(|it| it.starts_with("twinrail")) {
         ensure!(!line.split([' ', ',']).any(|it| it == "testing"), "the product enables `testing`: {line}");
