@@ -107,7 +107,7 @@ fn the_whole_suite_at_lio() -> Result<()> {
 
 /// Each run has an array of its own, since the suite leaves reservations and settings behind.
 pub fn compare_at(make: Make, tests: &str) -> Result<()> {
-    in_lab(Layout { san: true, ..Layout::with_servers(1).short_timeouts() }, |lab| {
+    in_lab(Layout { san: true, ..Layout::one_director(1) }, |lab| {
         let cli = lab.start_cluster()?;
         let disk = plan_disk(&cli, &format!("--port {}", port(&[ARRAY])), None)?;
         cli.run(&format!("vhba create {PROFILE}/hba1 --san {SAN} --wwn-pool wwns"))?;
