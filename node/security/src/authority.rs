@@ -69,7 +69,7 @@ pub struct Authority {
     chain: Vec<CertificateDer<'static>>,
     /// Its name, in DER.
     subject: Vec<u8>,
-    /// When the CA's own certificate ends.
+    /// When the CA's certificate or that of one of its issuers expires.
     pub not_after: Seconds,
 }
 
@@ -100,7 +100,10 @@ impl Authority {
         let mut others = all_certificates(text);
         let own = others.iter().position(is_of_key).map(|at| others.remove(at));
         let authority = Self::new(own.map_or_else(|| first_certificate(text), Ok)?, key)?;
-        Ok(Self { chain: issuers(&authority.certificate, others), ..authority })
+        let chain = issuers(&authority.certificate, others);
+        let ends = chain.iter().flat_map(|der| parse(der)).map(|issuer| end_of(&issuer));
+        let not_after = ends.fold(authority.not_after, Seconds::min);
+        Ok(Self { chain, not_after, ..authority })
     }
 
     fn new(certificate: CertificateDer<'static>, key: PrivateKey) -> Result<Self, SecurityError> {
@@ -111,7 +114,7 @@ impl Authority {
         if parsed.public_key().raw != key.public().der() {
             return Err(SecurityError::OtherKey);
         }
-        let not_after = parsed.validity().not_after.timestamp().try_into().unwrap_or(0);
+        let not_after = end_of(&parsed);
         let subject = parsed.subject().as_raw().to_vec();
         let mut params = CertificateParams::default();
         for extension in parsed.iter_extensions() {
@@ -122,11 +125,12 @@ impl Authority {
         Ok(Self { issuer: Issuer::new(params, key.0), certificate, chain: Vec::new(), subject, not_after })
     }
 
-    /// Why standard clients refuse its certificates. Twinrail's own programs look at neither.
-    pub fn flaw(&self, now: Seconds) -> Option<&'static str> {
-        let usage = parse(&self.certificate).ok()?.key_usage().ok().flatten().map(|it| *it.value);
-        let lacks_usage = usage.is_some_and(|it| !it.key_cert_sign()).then_some("its key usage lacks keyCertSign");
-        lacks_usage.or((now > self.not_after).then_some("it has expired according to this machine's clock"))
+    /// Why standard clients refuse its certificates. Twinrail's own programs check none of this.
+    pub fn flaw(&self, now: Seconds) -> Option<String> {
+        let mut chain = std::iter::once(&self.certificate).chain(&self.chain).flat_map(|der| parse(der));
+        chain.find_map(|certificate| {
+            Some(format!("the certificate of \"{}\" {}", certificate.subject(), flaw(&certificate, now)?))
+        })
     }
 
     /// None: the directory has no key.
@@ -242,6 +246,22 @@ impl Authority {
     fn root(&self) -> hmac::Key {
         hmac::Key::new(hmac::HMAC_SHA256, self.issuer.key().serialized_der())
     }
+}
+
+fn flaw(certificate: &X509Certificate<'_>, now: Seconds) -> Option<String> {
+    let validity = certificate.validity();
+    if now.cast_signed() > validity.not_after.timestamp() {
+        return Some(format!("expired on {}, according to this machine's clock", validity.not_after));
+    }
+    if now.cast_signed() < validity.not_before.timestamp() {
+        return Some(format!("is not valid before {}, according to this machine's clock", validity.not_before));
+    }
+    let usage = certificate.key_usage().ok().flatten()?;
+    (!usage.value.key_cert_sign()).then(|| "lacks the key usage keyCertSign".to_owned())
+}
+
+fn end_of(certificate: &X509Certificate<'_>) -> Seconds {
+    certificate.validity().not_after.timestamp().try_into().unwrap_or(0)
 }
 
 fn has_own_name(der: &[u8]) -> bool {

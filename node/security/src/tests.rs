@@ -139,9 +139,34 @@ fn a_token_holds_for_its_ca_its_scope_and_its_time_and_not_when_altered() {
 }
 
 #[test]
-fn a_ca_that_has_ended_is_named() {
-    let ours = authority();
-    assert_eq!((ours.flaw(now()), ours.flaw(ours.not_after + 1).is_some()), (None, true));
+fn a_ca_is_flawed_unless_its_whole_chain_is_valid() {
+    let params = |name: &str, [first_day, last_day]: [i64; 2]| {
+        let mut params = rcgen::CertificateParams::default();
+        params.distinguished_name.push(rcgen::DnType::CommonName, name);
+        params.is_ca = rcgen::IsCa::Ca(rcgen::BasicConstraints::Unconstrained);
+        params.not_before = time::OffsetDateTime::UNIX_EPOCH + time::Duration::days(first_day);
+        params.not_after = time::OffsetDateTime::UNIX_EPOCH + time::Duration::days(last_day);
+        params
+    };
+    for (root_days, own_days, expected) in [
+        ([1, 8], [2, 9], None),
+        ([1, 9], [1, 4], Some("fabric\" expired")),
+        ([1, 9], [6, 9], Some("fabric\" is not valid before")),
+        ([1, 4], [1, 9], Some("root\" expired")),
+        ([6, 9], [1, 9], Some("root\" is not valid before")),
+    ] {
+        let [root_key, key] = [(); 2].map(|()| PrivateKey::generate().unwrap().0);
+        let root = params("root", root_days).self_signed(&root_key).unwrap();
+        let issuer = rcgen::Issuer::new(params("root", root_days), root_key);
+        let own = params("fabric", own_days).signed_by(&key, &issuer).unwrap();
+        let pem = certificate::pem(own.der()) + &certificate::pem(root.der()) + &key.serialize_pem();
+        let authority = Authority::from_secret_pem(&pem).unwrap();
+        let flaw = authority.flaw(5 * DAY);
+        assert_eq!(flaw.is_some(), expected.is_some(), "{flaw:?}");
+        assert!(flaw.as_ref().zip(expected).is_none_or(|(flaw, expected)| flaw.contains(expected)), "{flaw:?}");
+        assert_eq!(authority.not_after, root_days[1].min(own_days[1]).cast_unsigned() * DAY);
+    }
+    assert_eq!(authority().flaw(now()), None);
 }
 
 #[test]

@@ -78,7 +78,10 @@ impl Cluster {
             (None, Some(given)) if present.has_used(&given, &self.core().config.security_dir()) => {
                 return Err(refuse("the cluster has already used this key; create a CA with a new key".to_owned()));
             }
-            (None, Some(given)) => given,
+            (None, Some(given)) => match given.flaw(twinrail_security::now()) {
+                Some(flaw) => return Err(refuse(format!("{flaw}; pass a CA whose whole chain is valid now"))),
+                None => given,
+            },
             (None, None) if !present.newest().is_generated() => {
                 return Err(refuse("it belongs to your organisation, so pass a new one with --ca-dir".to_owned()));
             }
