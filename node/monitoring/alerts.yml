@@ -182,3 +182,28 @@ groups:
         expr: twinrail:problem:unacknowledged{severity="warning", reason="ca_expires"}
         for: 30m
         annotations: *problem
+
+      # Alerts of release 0.3, for the routes and silences that name them. They repeat a part of
+      # TwinrailServerUnreachable and TwinrailOutage, and acknowledging a problem does not end them.
+
+      - alert: TwinrailProfilesStranded
+        expr: max by (cluster) (twinrail_profiles_stranded) > 0
+        for: 30s
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $value }} profiles cannot leave their lost servers"
+          description: >-
+            No spare server fits, or too many servers vanished together. `twinrail profile show PROFILE` gives the
+            reason. Bring the servers back, add a suitable spare, or run `twinrail profile move PROFILE --server SERVER`.
+
+      - alert: TwinrailLanPortDown
+        expr: sum by (cluster, instance) (rate(twinrail_frames_dropped_total{cause=~"no_uplink|uplink_refused"}[2m])) > 0
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: Director {{ $labels.instance }} cannot send to a LAN
+          description: >-
+            Frames from servers are dropped because a LAN port has failed and no other director has a working one. Find
+            the port with `twinrail cluster show`. Check its cable, and its name in `twinrail lan show LAN`.

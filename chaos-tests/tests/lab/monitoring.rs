@@ -132,13 +132,22 @@ fn each_problem_has_one_alert() -> Result<()> {
     Ok(())
 }
 
+const RELEASED_ALERTS: &str = "\
+    AdaptersWithoutHome AdaptersWithoutSuccessor CaEnds ClusterDown DirectorBehind DirectorDown \
+    DirectorWithoutLease DiskHeld Elections Insecure LanPortDown LanPortUnplugged NoDirectorToSpare NoProblemList \
+    OneRailLeft Outage Problem ProfilesStranded ProfilesUncovered QosNotEnforced RailDown SanNotReached \
+    ServerUnreachable StoreDiskNearlyFull";
+
 #[test]
-fn each_alert_has_an_entry_in_the_runbook() -> Result<()> {
+fn each_alert_keeps_its_name_and_has_an_entry_in_the_runbook() -> Result<()> {
     let alerts = read("alerts.yml")?;
     let runbook = read("../../docs/how-to/runbook.md")?;
     let names: BTreeSet<&str> = alerts.lines().filter_map(|line| line.trim().strip_prefix("- alert: ")).collect();
     let entries: BTreeSet<&str> = runbook.lines().filter_map(|line| line.strip_prefix("### ")).collect();
     assert_eq!(names, entries);
+    for released in RELEASED_ALERTS.split(' ').map(|name| format!("Twinrail{name}")) {
+        ensure!(names.contains(released.as_str()), "routes and silences may still name {released}");
+    }
     Ok(())
 }
 
