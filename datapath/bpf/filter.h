@@ -5,6 +5,7 @@
 #include "packet.h"
 
 #define PEERS 16
+#define ADDRESSES 16
 #define SOURCES 32
 #define LISTS 2
 #define RULES 64
@@ -31,9 +32,9 @@ enum { ISOLATES = 1, CHECKS_SOURCES = 2 };
 
 // A MAC is in the first six bytes of its word. `lists` ends with 0. The last counter of a list is for frames without a rule.
 struct filter {
-	__u64 flags, peer_count, source_count, lists[LISTS];
+	__u64 flags, peer_count, source_count, address_count, lists[LISTS];
 	__u64 peers[PEERS];
-	struct prefix sources[SOURCES];
+	struct prefix sources[SOURCES], addresses[ADDRESSES];
 	__u64 matches[LISTS][RULES + 1];
 };
 
@@ -93,6 +94,27 @@ static long match_source(__u32 index, struct search *search)
 		return 0;
 	search->scratch->found = 1;
 	return 1;
+}
+
+static long match_address(__u32 index, struct search *search)
+{
+	if (!contains(&search->filter->addresses[bounded(index, ADDRESSES)], search->wanted, search->scratch->packet.version))
+		return 0;
+	search->scratch->found = 1;
+	return 1;
+}
+
+// Whether an ARP packet or a neighbour advertisement claims one of the vNIC's addresses.
+static __always_inline bool is_conflict(struct filter *filter, struct scratch *scratch)
+{
+	struct packet *packet = &scratch->packet;
+	bool is_arp = scratch->type == bpf_htons(ETH_P_ARP);
+	if (!is_arp && !(packet->flags & HAS_TARGET && packet->flags & LINK_CONTROL))
+		return false;
+	struct search search = { scratch, { filter }, is_arp ? packet->source : packet->target };
+	scratch->found = 0;
+	bpf_loop(filter->address_count, match_address, &search, 0);
+	return scratch->found;
 }
 
 // The link-local address of a MAC (RFC 4291, appendix A), with the words in little-endian order.
@@ -193,15 +215,18 @@ __noinline enum cause apply_filter(struct __sk_buff *skb, __u32 number, enum dir
 		return UNPARSABLE;
 	bool is_outbound = direction == FROM_SERVER;
 	bool is_isolated_flood = filter->flags & ISOLATES && is_outbound && scratch->destination_mac & 1;
-	if (filter->flags & ISOLATES && !is_isolated_flood &&
-	    !is_peer(filter, scratch, is_outbound ? &scratch->destination_mac : &scratch->source_mac))
+	bool is_stranger = filter->flags & ISOLATES && !is_isolated_flood &&
+			   !is_peer(filter, scratch, is_outbound ? &scratch->destination_mac : &scratch->source_mac);
+	if (is_stranger && is_outbound)
 		return NOT_A_PEER;
 	bool checks_sources = is_outbound && filter->flags & CHECKS_SOURCES;
-	if (!is_isolated_flood && !checks_sources && !filter->lists[0])
+	if (!is_stranger && !is_isolated_flood && !checks_sources && !filter->lists[0])
 		return CAUSES;
 	struct packet *packet = &scratch->packet;
 	if (!parse_packet(skb, packet, scratch->type))
-		return is_isolated_flood ? NOT_A_PEER : UNPARSABLE;
+		return is_stranger || is_isolated_flood ? NOT_A_PEER : UNPARSABLE;
+	if (is_stranger)
+		return is_conflict(filter, scratch) ? CAUSES : NOT_A_PEER;
 	if (is_outbound && packet->flags & FROM_ROUTER)
 		packet->flags &= ~LINK_CONTROL;
 	if (is_isolated_flood && !(packet->flags & (LINK_CONTROL | DHCP_CLIENT)))

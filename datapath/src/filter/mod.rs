@@ -27,6 +27,8 @@ use packet::Packet;
 pub struct Filter {
     /// If set, the vNIC exchanges frames only with these. At most 16.
     pub peers: Option<Vec<MacAddress>>,
+    /// The addresses of a vNIC with peers. Any host may claim one of them, so that a probe finds a conflict. At most 16.
+    pub addresses: Vec<IpAddr>,
     /// If set, the vNIC sends only from these, and from the link-local address of its MAC. At most 32.
     pub sources: Option<Vec<Prefix>>,
     /// Each must allow a packet. At most two.
@@ -70,13 +72,15 @@ impl ActiveFilter {
     }
 
     pub fn check(&self, direction: Direction, frame: Frame<'_>) -> Result<(), Cause> {
-        let Filter { peers, sources, access_lists } = &self.filter;
+        let Filter { peers, addresses, sources, access_lists } = &self.filter;
         let is_outbound = direction == Direction::Out;
         let remote = if is_outbound { frame.ethernet.destination } else { frame.ethernet.source };
         // A flood reaches every host, so it may only serve to find the peers.
         let is_isolated_flood = peers.is_some() && is_outbound && is_group(&remote);
         if !is_isolated_flood && peers.as_ref().is_some_and(|peers| peers.iter().all(|peer| peer.octets() != remote)) {
-            return Err(Cause::NotAPeer);
+            let is_conflict =
+                !is_outbound && claimed_address(frame).is_some_and(|address| addresses.contains(&address));
+            return if is_conflict { Ok(()) } else { Err(Cause::NotAPeer) };
         }
         let sources = sources.as_deref().filter(|_| is_outbound);
         if !is_isolated_flood && sources.is_none() && access_lists.is_empty() {
@@ -115,6 +119,13 @@ impl ActiveFilter {
         };
         lists.map(of_list).collect()
     }
+}
+
+/// The address that an ARP packet or a neighbour advertisement claims for its sender.
+fn claimed_address(frame: Frame<'_>) -> Option<IpAddr> {
+    let packet = Packet::parse(frame.payload).filter(|packet| !rewrites_headers(frame.offload, packet))?;
+    let is_arp = packet.destination.is_none();
+    if is_arp { packet.source } else { packet.target.filter(|_| packet.is_link_control) }
 }
 
 /// The sender chooses where a device later writes the checksum, and through the payload also its value.

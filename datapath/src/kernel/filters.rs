@@ -13,6 +13,7 @@ use crate::error::KernelError;
 use crate::filter::{ActiveFilter, Filter, RuleMatches};
 
 const PEERS: usize = 16;
+const ADDRESSES: usize = 16;
 const SOURCES: usize = 32;
 const LISTS: usize = 2;
 
@@ -20,10 +21,11 @@ const LISTS: usize = 2;
 const PREFIX_WORDS: usize = 5;
 const RULE_WORDS: usize = PREFIX_WORDS + 2;
 const LIST_WORDS: usize = 1 + MAX_RULES * RULE_WORDS;
-const LISTS_AT: usize = 3;
+const LISTS_AT: usize = 4;
 const PEERS_AT: usize = LISTS_AT + LISTS;
 const SOURCES_AT: usize = PEERS_AT + PEERS;
-const MATCHES_AT: usize = SOURCES_AT + SOURCES * PREFIX_WORDS;
+const ADDRESSES_AT: usize = SOURCES_AT + SOURCES * PREFIX_WORDS;
+const MATCHES_AT: usize = ADDRESSES_AT + ADDRESSES * PREFIX_WORDS;
 const FILTER_WORDS: usize = MATCHES_AT + LISTS * (MAX_RULES + 1);
 
 type Rules = Arc<[AccessRule]>;
@@ -90,13 +92,16 @@ fn encode_filter(filter: &Filter, lists: &[u32]) -> [u64; FILTER_WORDS] {
     let peers = filter.peers.as_deref().unwrap_or_default();
     let sources = filter.sources.as_deref().unwrap_or_default();
     assert!(peers.len() <= PEERS && sources.len() <= SOURCES && lists.len() <= LISTS, "the state limits a filter");
+    assert!(filter.addresses.len() <= ADDRESSES, "the state limits the addresses of a vNIC");
     let mut words = [0; FILTER_WORDS];
     words[0] = u64::from(filter.peers.is_some()) | u64::from(filter.sources.is_some()) << 1;
     words[1] = peers.len() as u64;
     words[2] = sources.len() as u64;
+    words[3] = filter.addresses.len() as u64;
     fill(&mut words[LISTS_AT..], lists.iter().map(|&number| number.into()));
     fill(&mut words[PEERS_AT..], peers.iter().map(|peer| pack(&peer.octets())[0]));
     fill(&mut words[SOURCES_AT..], sources.iter().flat_map(|&source| encode_prefix(source)));
+    fill(&mut words[ADDRESSES_AT..], filter.addresses.iter().flat_map(|&address| encode_prefix(address.into())));
     words
 }
 

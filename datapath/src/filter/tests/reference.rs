@@ -15,7 +15,7 @@ pub fn verdict(filter: &Filter, sample: &Sample) -> Result<(), Cause> {
         let passes = if is_outbound && sample.remote_mac[0] & 1 == 1 {
             is_understood(sample) && (is_exempt || is_dhcp_request(sample))
         } else {
-            peers.iter().any(|peer| peer.octets() == sample.remote_mac)
+            peers.iter().any(|peer| peer.octets() == sample.remote_mac) || !is_outbound && is_conflict(filter, sample)
         };
         require(passes, Cause::NotAPeer)?;
     }
@@ -69,6 +69,15 @@ fn is_from_router(sample: &Sample) -> bool {
 fn is_dhcp_request(sample: &Sample) -> bool {
     let server = if sample.source.is_ipv4() { 67 } else { 547 };
     matches!(sample.content, Content::Ports { protocol: 17, to, .. } if to == server) && !is_from_router(sample)
+}
+
+fn is_conflict(filter: &Filter, sample: &Sample) -> bool {
+    let claimed = match sample.content {
+        Content::Arp => sample.source,
+        Content::Icmp { kind: 136, target } if is_link_control(sample) => target,
+        _ => return false,
+    };
+    is_understood(sample) && filter.addresses.contains(&claimed)
 }
 
 fn has_own_addresses(sources: &[Prefix], sample: &Sample) -> bool {

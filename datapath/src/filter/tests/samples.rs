@@ -75,6 +75,7 @@ pub fn filter(random: &mut SmallRng) -> Filter {
     let lists = several(random, 2, |random| several(random, 64, rule).into());
     Filter {
         peers: random.random_ratio(1, 3).then_some(peers),
+        addresses: several(random, 16, |random| any(random, &[&IPV4[..], &IPV6].concat()).parse().unwrap()),
         sources: random.random_ratio(1, 2).then_some(sources),
         access_lists: lists,
     }

@@ -29,9 +29,10 @@ impl<'s> Filters<'s> {
             (false, false) => Some(own.peers.intersection(&required.peers).copied().collect()),
             _ => Some(own.peers.union(&required.peers).copied().collect()),
         };
-        let addresses = vnic.addresses.iter().map(|address| Prefix::from(address.ip()));
-        let sources = addresses.chain(own.allowed_sources.iter().copied());
+        let addresses = vnic.addresses.iter().map(|address| address.ip());
+        let sources = addresses.clone().map(Prefix::from).chain(own.allowed_sources.iter().copied());
         Filter {
+            addresses: addresses.filter(|_| peers.is_some()).collect(),
             peers,
             sources: (own.enforce_addresses || required.enforce_addresses).then(|| sources.collect()),
             access_lists: self.list_names(vnic).map(|name| Arc::clone(&self.rules[name])).collect(),
