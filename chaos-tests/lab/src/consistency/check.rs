@@ -17,7 +17,7 @@ use crate::setting::load_rest;
 use crate::storage::{PROFILE, VHBA, plan_disk, port};
 use crate::{Cli, Lab, Layout};
 
-const LUN: u16 = 1;
+pub const LUN: u16 = 1;
 /// Violations that are printed one by one.
 const PRINTED: usize = 10;
 

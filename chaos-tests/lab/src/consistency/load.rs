@@ -58,8 +58,27 @@ pub struct Tally {
     pub reads: u64,
     pub writes: u64,
     pub errors: u64,
+    /// The first of the failed commands, each with its block and its error.
+    pub failures: Vec<(Nanos, String)>,
     pub violations: Vec<(Nanos, Violation)>,
     pub gaps: Gaps,
+}
+
+impl Tally {
+    /// A dead disk fails commands as fast as they are sent.
+    const MAX_FAILURES: usize = 20;
+
+    fn add_failure(&mut self, command: Option<InFlight>, errno: u32, now: Nanos) {
+        self.errors += 1;
+        let command = match command.filter(|_| self.failures.len() < Self::MAX_FAILURES) {
+            Some(InFlight::Read(block)) => format!("a read of block {block}"),
+            Some(InFlight::Write(block)) => format!("a write of block {block}"),
+            Some(InFlight::Flush) => "a flush".to_owned(),
+            None => return,
+        };
+        let error = std::io::Error::from_raw_os_error(errno.cast_signed());
+        self.failures.push((now, format!("{command} failed: {error}")));
+    }
 }
 
 pub struct Load<D> {
@@ -198,7 +217,7 @@ impl<D: Disk> Load<D> {
         let now = clock::now();
         match result {
             Ok(_) => self.tally.gaps.on_answer(now),
-            Err(_) => self.tally.errors += 1,
+            Err(errno) => self.tally.add_failure(what, errno, now),
         }
         self.shared.answers.fetch_add(1, Ordering::Relaxed);
         match what {

@@ -136,6 +136,8 @@ fn a_write_that_ended_with_an_error_may_be_done_or_not() {
     for seed in SEEDS {
         let tally = run(Fault::Error, seed);
         assert!(tally.errors > 30, "{}", tally.errors);
+        let is_described = |(_, text): &(_, String)| text.contains("of block") && text.contains("os error");
+        assert!(tally.failures.iter().any(is_described), "{:?}", tally.failures);
         assert_eq!(tally.violations, Vec::new());
     }
 }

@@ -8,7 +8,7 @@ const TOLD: usize = 20;
 
 pub const INVARIANT: Invariant = Invariant {
     name: "acknowledged-blocks",
-    means: "every block holds its last acknowledged write and no command fails, even though the array delays some writes",
+    means: "every block holds its last acknowledged write, even though the array delays some writes",
     judge,
 };
 
@@ -19,9 +19,6 @@ fn judge(seen: &Evidence) -> Finding {
     let more = tally.violations.len().saturating_sub(TOLD);
     if more > 0 {
         violations.push(Violation::sometime(format!("and {more} more")));
-    }
-    if tally.errors > 0 {
-        violations.push(Violation::sometime(format!("{} commands failed", tally.errors)));
     }
     let looked_at = format!("{} writes, {} reads", tally.writes, tally.reads);
     Finding::new(looked_at, tally.writes > 0 && tally.reads > 0, violations)

@@ -2,6 +2,7 @@
 
 mod acknowledged_blocks;
 mod acknowledged_writes;
+mod commands_succeed;
 mod connections;
 mod converged;
 pub mod database;
@@ -89,7 +90,7 @@ pub enum Verdict {
     NotSeen,
 }
 
-pub const ALL: [Invariant; 18] = [
+pub const ALL: [Invariant; 19] = [
     unique::INVARIANT,
     one_home::INVARIANT,
     epochs::INVARIANT,
@@ -97,6 +98,7 @@ pub const ALL: [Invariant; 18] = [
     acknowledged_writes::INVARIANT,
     linearizable::INVARIANT,
     acknowledged_blocks::INVARIANT,
+    commands_succeed::INVARIANT,
     isolation::INVARIANT,
     one_leader::INVARIANT,
     one_lease::INVARIANT,
