@@ -5,7 +5,6 @@ use tonic::Status;
 use twinrail_proto::grpc::update::changes;
 use twinrail_proto::grpc::v1;
 
-use crate::commands::template_changes;
 use crate::session::Session;
 
 /// Create calls take the new resource's short name. All other names are full resource names.
@@ -83,12 +82,10 @@ impl Call {
             Self::CreateTemplate(template_id, template) => {
                 send!(templates.create_template(CreateTemplateRequest { template_id, template }))
             }
-            Self::UpdateTemplate(template) => {
-                let request = v1::GetTemplateRequest { name: template.name.clone(), ..Default::default() };
-                let present = session.templates().get_template(session.ask(request)).await?.into_inner();
-                let update_mask = template_changes(&present, &template);
-                send!(templates.update_template(UpdateTemplateRequest { template, update_mask, force }))
-            }
+            Self::UpdateTemplate(template) => update!(
+                templates: get_template(GetTemplateRequest),
+                update_template(UpdateTemplateRequest { template, force })
+            ),
             Self::CreateProfile(request) => {
                 let request = v1::CreateProfileRequest { request_id, validate_only, ..*request };
                 session.profiles().create_profile(session.ask(request)).await?.into_inner().outcome

@@ -59,7 +59,6 @@ pub use san::{SanCommand, mask};
 pub use server::ServerCommand;
 pub(crate) use settle::follow_all;
 pub use task::TaskCommand;
-pub use template::template_changes;
 pub use token::TokenCommand;
 pub use top::Top;
 pub use user::{UserCommand, follow_ca_rotation, renew_if_due};

@@ -4,9 +4,7 @@ use std::time::SystemTime;
 
 use clap::{Args, ValueEnum};
 use comfy_table::Table;
-use prost_types::FieldMask;
-use twinrail_proto::grpc::convert::Problems;
-use twinrail_proto::grpc::update::{Scope, changes};
+use twinrail_proto::grpc::update::changes;
 use twinrail_proto::grpc::v1;
 
 use super::application::{ApplicationOptions, mount_part, setting_facts};
@@ -143,22 +141,12 @@ impl Update for TemplateChange {
             template.vnics.extend([words.replacing(&present).map_err(Failure::Usage)?]);
         }
         template.vhbas.extend(vhbas);
-        let mask = template_changes(&present, &template);
+        let mask = changes(&present, &template);
         template.etag = precondition.or(template.etag);
         let updates = template.mode() == v1::TemplateMode::Updating;
         template.update(session, mask).await?;
         follow_all(session, wait, |it| updates && it.template == present.name).await
     }
-}
-
-/// The mask that turns `present` into `wanted`. The path `vnics` cannot clear a vNIC's newer fields, such as its
-/// routes. Only then is the whole template replaced, because that also clears the fields that this client does not
-/// know.
-pub fn template_changes(present: &v1::Template, wanted: &v1::Template) -> FieldMask {
-    let mask = changes(present, wanted);
-    let merged = Scope::read::<v1::Template>(Some(&mask), &mut Problems::default()).map(|it| it.merge(present, wanted));
-    let is_enough = merged.is_some_and(|it| changes(&it, wanted).paths.is_empty());
-    if is_enough { mask } else { FieldMask { paths: vec!["*".to_owned()] } }
 }
 
 fn ip_part(template: &v1::Template) -> Option<(&'static str, Table)> {
@@ -231,6 +219,9 @@ impl Readable for v1::Template {
 
 #[cfg(test)]
 mod tests {
+    use twinrail_proto::grpc::convert::Problems;
+    use twinrail_proto::grpc::update::Scope;
+
     use super::*;
 
     #[test]
@@ -240,10 +231,10 @@ mod tests {
             v1::Template { vnics, ..present.clone() }
         };
         let present = with(&v1::Template::default(), "eth0,lan=a,mtu=9000,ip-pool=p,route=default@10.0.0.1");
-        for (text, path, routes) in [("eth0,lan=b", "vnics", 1), ("eth0,lan=a,route=none", "*", 0)] {
+        for (text, path, routes) in [("eth0,lan=b", "vnics", 1), ("eth0,lan=a,route=none", "vnics,vnics.*.routes", 0)] {
             let wanted = with(&present, text);
-            let mask = template_changes(&present, &wanted);
-            assert_eq!(mask.paths, [path]);
+            let mask = changes(&present, &wanted);
+            assert_eq!(mask.paths.join(","), path);
             let scope = Scope::read::<v1::Template>(Some(&mask), &mut Problems::default()).unwrap();
             let vnic = &scope.merge(&present, &wanted).vnics["eth0"];
             assert_eq!((vnic.routes.len(), vnic.ip_pools.len(), vnic.mtu), (routes, 1, None));

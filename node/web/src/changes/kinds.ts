@@ -117,9 +117,13 @@ export function edit(kind: Kind, name: string): Change {
           `The setting “${term(conflict.name)}” was changed while you were editing. Reopen this dialog to see its new value.`,
         );
       for (const it of edited) latest[it.name] = typed[it.name] ?? null;
-      // With the mask `vnics`, the API keeps the settings that are empty in a template's vNIC.
-      const paths = edited.map((it) => it.jsonName);
-      return { [key]: latest, update_mask: paths.includes("vnics") ? "*" : paths.join(",") };
+      const paths = edited.flatMap((field) => {
+        // The path of a map does not clear the newer fields of its entries, so those get paths of their own.
+        const parts = field.fieldKind === "map" && field.mapKind === "message" ? field.message.fields : [];
+        const changed = parts.filter((part) => entriesDiffer(original[field.name], typed[field.name], part.name));
+        return [field.jsonName, ...changed.map((part) => `${field.jsonName}.*.${part.jsonName}`)];
+      });
+      return { [key]: latest, update_mask: paths.join(",") };
     },
   };
 }
@@ -150,4 +154,13 @@ export function remove(kind: Kind, name: string): Change {
       confirmation: short(name),
     }),
   };
+}
+
+/** Whether an entry that both maps have differs in this field. */
+function entriesDiffer(before: unknown, after: unknown, field: string): boolean {
+  const entries = (map: unknown): Record<string, JsonObject | undefined> => (map ?? {}) as Record<string, JsonObject>;
+  return Object.entries(entries(before)).some(([key, entry]) => {
+    const edited = entries(after)[key];
+    return edited !== undefined && JSON.stringify(entry?.[field]) !== JSON.stringify(edited[field]);
+  });
 }
