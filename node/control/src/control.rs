@@ -354,7 +354,7 @@ impl Control {
         self.spares.watch.withheld()
     }
 
-    fn failed_directors(&self) -> BTreeSet<Name> {
+    pub fn failed_directors(&self) -> BTreeSet<Name> {
         let failed = self.members.iter().filter(|(name, it)| self.usable_health(name, it) == Health::Failed);
         failed.map(|(name, _)| name.clone()).collect()
     }

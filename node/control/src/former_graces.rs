@@ -19,7 +19,9 @@ pub fn settle(state: &State, evidence: &Evidence<'_>, now: Moment) -> Option<Ope
     let directors = state.directors().values().map(|director| &director.value);
     let directors: Vec<_> =
         directors.filter_map(|director| Some((director.id, settled(state, director, evidence, now)?))).collect();
-    let returned = state.servers_off().iter().filter(|(server, _)| (evidence.is_running)(server));
+    // The confirmation is about the former machine, for as long as a release waits for that.
+    let has_returned = |server| (evidence.is_running)(server) && !state.has_former_machine(server);
+    let returned = state.servers_off().iter().filter(|(server, _)| has_returned(server));
     let servers: Vec<_> = returned.map(|(server, since)| (server.clone(), *since)).collect();
     (!directors.is_empty() || !servers.is_empty()).then_some(Operation::SettleGrace { directors, servers })
 }

@@ -41,6 +41,7 @@ pub mod moves;
 mod now;
 mod permits;
 mod ports;
+pub mod readdress;
 mod receipt;
 mod reconciler;
 pub mod recovery;

@@ -52,7 +52,8 @@ impl ReleaseBook {
             self.releases.set_graces(&it.profile, graces(state, profile, &it.from), now);
             self.releases.on_agent(&it.from, heard.agents.is_attached(&it.from) && !heard.lost.contains_key(&it.from));
             let released = heard.agents.released(&it.from, profile.name_there());
-            if released.is_some_and(|revision| (it.revision..=heard.applied).contains(&revision)) {
+            let is_same_machine = profile.binding.as_ref().is_some_and(|binding| binding.former_machine.is_none());
+            if is_same_machine && released.is_some_and(|revision| (it.revision..=heard.applied).contains(&revision)) {
                 self.releases.on_acknowledged(&it.profile, &it.from, it.revision);
             }
         }

@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{
     AdapterId, AllowedMacs, Application, Claims, Description, Epoch, HostAddress, IpRoute, LunChoice, LunNumber,
-    MacAddress, Mtu, Name, OS_SERVICE, ProfileMove, Restrictions, Revision, ServiceState, VlanMode, Wwn,
+    MacAddress, Mtu, Name, OS_SERVICE, ProfileMove, Restrictions, Revision, ServiceState, VlanMode, Volume, Wwn,
 };
 
 /// Where a vNIC's MAC comes from.
@@ -161,6 +161,10 @@ pub struct Binding {
     pub prepared: Option<Prepared>,
     #[serde(default, skip_serializing_if = "Claims::is_empty")]
     pub claims: Claims,
+    /// The ID of a machine that has lost the server's name, and may still be running the profile. The server's agent is
+    /// then on another machine, and cannot acknowledge a release.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub former_machine: Option<String>,
 }
 
 /// A server that has a virtual machine's devices before the profile arrives. No director serves them yet.
@@ -193,6 +197,7 @@ impl Binding {
             pending: None,
             prepared: None,
             claims: Claims::default(),
+            former_machine: None,
         }
     }
 
@@ -239,6 +244,8 @@ pub struct Profile {
     pub last_move: Option<Box<ProfileMove>>,
     #[serde(default, skip_serializing_if = "ServiceState::is_empty")]
     pub service_state: ServiceState,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub volumes: Vec<Volume>,
     #[serde(default, skip_serializing_if = "Description::is_empty")]
     pub description: Description,
 }

@@ -28,6 +28,7 @@ mod task;
 mod timing;
 mod upgrade;
 mod uplink;
+mod volume;
 
 pub use access::{KeyId, Role, User};
 pub use access_list::{AccessList, AccessRule, AccessRuleError, Direction, MAX_RULES, PortRange};
@@ -63,6 +64,7 @@ pub use task::{Goal, Task, TaskEnd, TaskResult};
 pub use timing::Timing;
 pub use upgrade::{Upgrade, UpgradeStep};
 pub use uplink::UplinkState;
+pub use volume::{MountSource, ROOT_MOUNT, Volume};
 
 /// Milliseconds since the Unix epoch, as the director that proposed a command read its wall clock.
 pub type UnixMillis = u64;

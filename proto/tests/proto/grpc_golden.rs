@@ -63,6 +63,7 @@ fn profile(phase: BindingPhase) -> Profile {
         application: Application::default(),
         last_move: None,
         service_state: Default::default(),
+        volumes: Vec::new(),
         vnics: BTreeMap::from([
             vnic("eth0", VlanMode::Access(VlanId::new(10).unwrap()), MacSource::Pool(name("macs"))),
             vnic("eth1", VlanMode::Trunk(trunk), fixed),
@@ -71,6 +72,7 @@ fn profile(phase: BindingPhase) -> Profile {
         vhbas: BTreeMap::from([vhba("hba0", false), vhba("hba1", true)]),
         binding: Some(Binding {
             claims: Default::default(),
+            former_machine: None,
             server: name("s1"),
             phase,
             renamed: Renamed::default(),

@@ -134,7 +134,9 @@ fn describe(operation: &Operation) -> (&'static str, String, String) {
         CreatePool(it) => on("create", ResourceKind::Pool, &it.name),
         UpdatePool { pool, .. } => on("update", ResourceKind::Pool, &pool.name),
         CreateQosPolicy(it) => on("create", ResourceKind::QosPolicy, &it.name),
-        UpdateQosPolicy { policy, .. } => on("update", ResourceKind::QosPolicy, &policy.name),
+        UpdateQosPolicy { policy, .. } | UpdateQosRates { policy, .. } => {
+            on("update", ResourceKind::QosPolicy, &policy.name)
+        }
         EnforceQosPolicies => ("enforce", "qosPolicies".to_owned(), String::new()),
         RecordLinkSpeeds(_) => ("record", "link speeds".to_owned(), String::new()),
         CreateAccessList(it) => on("create", ResourceKind::AccessList, &it.name),
@@ -169,6 +171,7 @@ fn describe(operation: &Operation) -> (&'static str, String, String) {
             let (verb, detail) = describe_step(step);
             (verb, format!("profiles/{profile}"), detail)
         }
+        AcceptVolume { profile, .. } => on("accept another volume for", ResourceKind::Profile, profile),
         ControlService { profile, action, .. } => on(describe_action(*action), ResourceKind::Profile, profile),
         Claim { profile, .. } => ("record the disks and addresses of", format!("profiles/{profile}"), String::new()),
         KeepBinding { profile, server, .. } => {

@@ -1,15 +1,13 @@
-use std::collections::BTreeMap;
-
 use serde::{Deserialize, Serialize};
 use twinrail_proto::domain::{
     AccessList, AdapterId, AdapterKind, AdminState, Application, Claims, ClusterProblem, Description, Director,
-    DirectorId, Epoch, FailoverReceipt, HomeMove, HostAddress, KeyId, Lan, LunChoice, MacAddress, MacSource,
-    MoveProblem, Name, PendingRelease, PhaseTime, Pool, Prepared, QosPolicy, QuorumGrace, RailAddresses, Renamed,
-    ResourceKey, Revision, SanSpec, Server, Template, Timing, UnixMillis, User, VnicSettings, Wwn, WwnSource,
+    DirectorId, Epoch, FailoverReceipt, HomeMove, KeyId, Lan, MacAddress, MoveProblem, Name, PendingRelease, PhaseTime,
+    Pool, Prepared, QosPolicy, QuorumGrace, RailAddresses, Renamed, ResourceKey, Revision, SanSpec, Server, Template,
+    Timing, UnixMillis, User, Volume, Wwn,
 };
 
 use super::compatibility::rules;
-use super::{CaChange, Former, LinkSpeeds, RequestId, TaskChange};
+use super::{CaChange, Former, LinkSpeeds, ProfileSpec, RequestId, TaskChange, VhbaSpec, VnicSpec};
 
 /// One change of the replicated state, as it is stored in the Raft log.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -32,57 +30,6 @@ pub struct Command {
 #[expect(clippy::trivially_copy_pass_by_ref, reason = "serde asks for it")]
 fn is_first(level: &u8) -> bool {
     *level == rules::RELEASE_0_1
-}
-
-/// A vNIC as a client requests it. The MAC is allocated when the command is applied.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct VnicSpec {
-    #[serde(flatten)]
-    pub settings: VnicSettings,
-    pub mac: MacSource,
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub addresses: Vec<HostAddress>,
-    /// May contain `{profile}`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub device_name: Option<String>,
-}
-
-impl VnicSpec {
-    /// A vNIC without addresses or a device name of its own.
-    pub fn new(settings: VnicSettings, mac: MacSource) -> Self {
-        Self { settings, mac, addresses: Vec::new(), device_name: None }
-    }
-}
-
-/// A vHBA as a client requests it.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct VhbaSpec {
-    pub san: Name,
-    pub qos: Option<Name>,
-    pub wwn: WwnSource,
-    pub luns: LunChoice,
-}
-
-/// A profile as a client requests it: an optional template, and adapters in addition to the template's.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ProfileSpec {
-    pub template: Option<Name>,
-    pub vnics: BTreeMap<Name, VnicSpec>,
-    pub vhbas: BTreeMap<Name, VhbaSpec>,
-    /// Omit the template's other adapters. Only for initial templates.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub listed_only: bool,
-    /// Specific MACs for the template's vNICs. They must come from pools.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub template_macs: BTreeMap<Name, MacAddress>,
-    /// Specific WWNs for the template's vHBAs, as (WWPN, WWNN). They must come from pools.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub template_wwns: BTreeMap<Name, (Wwn, Wwn)>,
-    /// Merged into the template's application.
-    #[serde(default, skip_serializing_if = "Application::is_empty")]
-    pub application: Application,
-    #[serde(default, skip_serializing_if = "Description::is_empty")]
-    pub description: Description,
 }
 
 /// A step of a [`ProfileMove`](twinrail_proto::domain::ProfileMove). `steps` are durations to add to its record.
@@ -283,6 +230,11 @@ pub enum Operation {
         policy: QosPolicy,
         if_match: Option<Revision>,
     },
+    /// As `UpdateQosPolicy`, but the description also keeps its value.
+    UpdateQosRates {
+        policy: QosPolicy,
+        if_match: Option<Revision>,
+    },
     /// Enforces all policies.
     EnforceQosPolicies,
     /// Replaces the speeds that machines have read from their devices.
@@ -417,6 +369,15 @@ pub enum Operation {
         profile: Name,
         claims: Claims,
         if_match: Revision,
+        /// Recorded for the mounts that have no volume yet.
+        #[serde(default, skip_serializing_if = "Vec::is_empty")]
+        volumes: Vec<Volume>,
+    },
+    /// Forgets the volume of a mount's LUN, so that the server records the one that it finds next.
+    AcceptVolume {
+        profile: Name,
+        mount: Name,
+        if_match: Option<Revision>,
     },
     /// After a restore or recovery: records that a server runs this profile under a binding that the state has lost.
     /// Ignored unless the state still awaits reports and `since` is newer than the state's own binding.

@@ -11,6 +11,7 @@
 //! | 0.2     | 12, [`Vocabulary::RELEASE_0_2`] | 6, [`rules::SHARED_WWNN`] |
 //! | 0.3     | 13, [`Vocabulary::RELEASE_0_3`] | 6, [`rules::SHARED_WWNN`] |
 //! | 0.4     | 14, [`Vocabulary::RELEASE_0_4`] | 7, [`rules::RESERVED_GATEWAYS`] |
+//! | 0.5     | 15, [`Vocabulary::RELEASE_0_5`] | 8, [`rules::REPLACED_MACHINES`] |
 //!
 //! Each level includes all lower ones. The levels between 0.1 and 0.2 were first released together, in 0.2. The numbers
 //! are stored in logs and sent between directors, so they must never change. A new rules level needs a vocabulary that
@@ -56,7 +57,9 @@ impl Vocabulary {
     /// Claims on disks and addresses, permits for services, problems, tasks, descriptions, the quorum grace,
     /// restrictions of adapters, and the rotation of the CA.
     pub const RELEASE_0_4: Self = Self(14);
-    pub const NEWEST: Self = Self::RELEASE_0_4;
+    /// The volumes of mounts, and updates that keep a QoS policy's description.
+    pub const RELEASE_0_5: Self = Self(15);
+    pub const NEWEST: Self = Self::RELEASE_0_5;
 
     /// The highest rules level that a director with this vocabulary implements.
     pub fn rules(self) -> u8 {
@@ -87,11 +90,16 @@ pub mod rules {
     pub const SHARED_WWNN: u8 = 6;
     /// A vNIC is not given the address of a gateway.
     pub const RESERVED_GATEWAYS: u8 = 7;
+    /// The profiles of a server are released when another machine takes its name.
+    pub const REPLACED_MACHINES: u8 = 8;
+    /// A vNIC may be given the address of another vNIC's gateway explicitly.
+    pub const EXPLICIT_GATEWAYS: u8 = REPLACED_MACHINES;
     pub const NEWEST: u8 = super::RULES[0].1;
 }
 
 /// Each rules level with the vocabulary that introduced it, newest first.
-const RULES: [(Vocabulary, u8); 7] = [
+const RULES: [(Vocabulary, u8); 8] = [
+    (Vocabulary::RELEASE_0_5, rules::REPLACED_MACHINES),
     (Vocabulary::RELEASE_0_4, rules::RESERVED_GATEWAYS),
     (Vocabulary::SHARED_WWNN, rules::SHARED_WWNN),
     (Vocabulary::BINDING_REVISION, rules::BINDING_REVISION),
@@ -107,7 +115,7 @@ mod tests {
 
     #[test]
     fn released_vocabularies_keep_their_rules() {
-        let levels: Vec<u8> = (0..=Vocabulary::RELEASE_0_3.0).map(|it| Vocabulary(it).rules()).collect();
-        assert_eq!(levels, [0, 0, 0, 1, 1, 2, 3, 4, 4, 5, 5, 6, 6, 6]);
+        let levels: Vec<u8> = (0..=Vocabulary::RELEASE_0_4.0).map(|it| Vocabulary(it).rules()).collect();
+        assert_eq!(levels, [0, 0, 0, 1, 1, 2, 3, 4, 4, 5, 5, 6, 6, 6, 7]);
     }
 }

@@ -92,5 +92,9 @@ pub(super) fn indexed_alike(before: &Profile, after: &Profile) -> bool {
 
 /// The servers on which a profile takes room: its present server, and the target of its move.
 pub(super) fn occupied(profile: &Profile) -> impl Iterator<Item = &Name> {
-    profile.binding.iter().flat_map(|binding| [Some(&binding.server), binding.target()]).flatten()
+    profile
+        .binding
+        .iter()
+        .flat_map(|binding| [Some(&binding.server), binding.target().filter(|target| **target != binding.server)])
+        .flatten()
 }

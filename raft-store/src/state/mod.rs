@@ -40,6 +40,7 @@ mod problems;
 mod record;
 mod rejection;
 mod restored;
+mod specs;
 mod stored_resource;
 mod task_change;
 mod tasks;
@@ -57,13 +58,14 @@ use twinrail_proto::domain::{
 
 pub use bandwidth::{Link, LinkLoad, LinkSpeeds, reservable};
 pub use ca_change::CaChange;
-pub use command::{Command, MoveStep, Operation, ProfileSpec, ServiceAction, VhbaSpec, VnicSpec};
+pub use command::{Command, MoveStep, Operation, ServiceAction};
 pub use compatibility::{Vocabulary, rules};
 pub use invariants::Violation;
 pub use outcome::{Applied, Audience, Change, Effect, Event, Outcome};
 pub use pool_usage::PoolUsage;
 pub use record::{AuditEntry, Branch, Former, FormerGrace, RequestId, Versioned};
 pub use rejection::{Rejection, RejectionKind, Unfitness};
+pub use specs::{ProfileSpec, VhbaSpec, VnicSpec};
 pub use task_change::TaskChange;
 
 use index::Index;

@@ -1,7 +1,7 @@
 //! Addresses, mounts, services and moves.
 
-use twinrail_proto::domain::{MoveState, Profile};
-use twinrail_raft_store::state::Vocabulary;
+use twinrail_proto::domain::{BindingPhase, MoveState, Profile, Revision};
+use twinrail_raft_store::state::{Command, Vocabulary};
 
 use super::state_support::{CLUSTER, Cluster};
 
@@ -57,14 +57,18 @@ fn an_address_is_unique_within_its_lan_and_vlan() {
 }
 
 #[test]
-fn a_gateway_is_neither_allocated_nor_accepted() {
+fn a_gateway_is_not_allocated_and_is_accepted_only_for_a_router() {
     let mut cluster = site();
     cluster.run("pool more ip=10.0.1.1/24-10.0.1.9/24");
     cluster.run("template t vnic:eth0=prod,macs,ip-pool=more,route=default@10.0.1.3");
     cluster.run("profile b vnic:eth0=prod,macs,ip-pool=more,route=default@10.0.1.1");
     cluster.run("profile c vnic:eth0=prod,macs,ip-pool=more");
     assert_eq!([addresses(&cluster, "b"), addresses(&cluster, "c")].concat(), ["10.0.1.2/24", "10.0.1.4/24"]);
-    refused(&mut cluster, "profile d vnic:eth0=prod,macs,address=10.0.1.1/24", "gateway of profiles/b/vnics/eth0");
+    let router = "profile router vnic:eth0=prod,macs,address=10.0.1.1/24";
+    let of_release_0_4 = Command { rules: Vocabulary::RELEASE_0_4.rules(), ..cluster.command(router) };
+    let rejection = cluster.state.clone().apply(Revision(1_000), &of_release_0_4).unwrap_err();
+    assert!(rejection.to_string().contains("gateway of profiles/b/vnics/eth0"), "{rejection}");
+    cluster.run(router);
     refused(
         &mut cluster,
         "update-vnic c/eth0 prod,macs,ip-pool=more,route=default@10.0.1.4",
@@ -246,4 +250,32 @@ fn recovery_settings_follow_an_updating_template() {
     cluster.run("update-template site updating service=web");
     let recovery = profile(&cluster, "b").application.recovery.clone();
     assert_eq!((recovery.restart_limit(), recovery.apart), (None, "shops".parse().ok()));
+}
+
+#[test]
+fn a_mount_keeps_its_volume_until_another_is_accepted_or_the_mount_changes() {
+    let mut cluster = site();
+    for (line, expected) in [
+        ("claim a volume=first", Some("first")),
+        ("claim a volume=second", Some("first")),
+        ("accept-volume a data", None),
+        ("claim a volume=second", Some("second")),
+        ("update-profile a mount=renamed:hba0:1", Some("second")),
+        ("update-profile a mount=data:hba0:2", None),
+    ] {
+        cluster.run(line);
+        assert_eq!(profile(&cluster, "a").volumes.iter().find_map(|volume| volume.name.as_deref()), expected, "{line}");
+    }
+    refused(&mut cluster, "accept-volume a logs", "has no mount 'logs'");
+}
+
+#[test]
+fn a_profile_is_released_only_if_another_machine_takes_the_servers_name() {
+    for (machine, is_released) in [("old", false), ("new", true)] {
+        let mut cluster = site();
+        cluster.run("attach s1 old 10.9.0.1 10.9.0.2\nforget-machine s1\njoin s1 key=1 token=1");
+        cluster.run(&format!("attach s1 {machine} 10.9.0.1 10.9.0.2"));
+        let binding = profile(&cluster, "a").binding.as_ref().unwrap();
+        assert_eq!([binding.phase != BindingPhase::Active, binding.former_machine.is_some()], [is_released; 2]);
+    }
 }

@@ -41,6 +41,7 @@ twinrail_harness::named! { Bug "bug" {
     ExhaustionIgnored "exhaustion-ignored" "a service that has no restart left stays on its server",
     GraceNotAwaited "grace-not-awaited" "a release completes when the quorum leases have ended, although directors have a grace",
     ServerLeaseForAll "server-lease-for-all" "one server's lease covers the vNICs of all servers",
+    NewMachineAtOnce "new-machine-at-once" "a machine that takes a server's name gets its profiles without a release",
 } }
 
 impl harness::Bug for Bug {

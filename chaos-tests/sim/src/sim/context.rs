@@ -3,13 +3,14 @@
 use std::rc::Rc;
 
 use twinrail_proto::domain::{AdapterId, Name};
+use twinrail_raft_store::state::State;
 
 use super::bugs::Bug;
 use super::judge::Judge;
 use super::message::{Frame, Message};
 use super::network::{Network, Node};
 use super::observation::Observation;
-use super::params::Params;
+use super::params::{NEW_MACHINE, Params};
 use super::queue::{MICRO, MILLI, Nanos, Queue};
 use super::rng::{Rng, Stream};
 use super::san;
@@ -86,6 +87,20 @@ impl Names {
 
     pub fn server(&self, name: &Name) -> Option<u8> {
         self.servers.iter().position(|it| it == name).map(|it| it as u8)
+    }
+
+    /// The machine that has a server's name in this state. A replacement is the second machine with that name.
+    pub fn machine(&self, name: &Name, state: &State) -> Option<u8> {
+        match state.servers().get(name)?.value.machine_id.as_deref()? {
+            NEW_MACHINE => self.servers.iter().rposition(|server| server == name).map(|number| number as u8),
+            _ => self.server(name),
+        }
+    }
+
+    /// Whether a director with this state admits the node.
+    pub fn is_registered(&self, node: Node, state: &State) -> bool {
+        let Node::Server(number) = node else { return true };
+        self.machine(&self.servers[usize::from(number)], state) == Some(number)
     }
 }
 

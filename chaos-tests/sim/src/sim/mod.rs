@@ -36,6 +36,7 @@ mod judge;
 mod lan;
 mod message;
 mod network;
+mod new_machine;
 mod observation;
 pub mod params;
 mod queue;

@@ -36,6 +36,8 @@ impl Node {
     pub fn slot(self) -> usize {
         match self {
             Self::Director(it) => usize::from(it),
+            // A replacement in a world that has all its servers. Slots seed random numbers, so the others must stay.
+            Self::Server(number) if FIRST_SERVER + usize::from(number) == FIRST_CLIENT => MAX_NODES - 1,
             Self::Server(it) => FIRST_SERVER + usize::from(it),
             Self::Client(it) => FIRST_CLIENT + usize::from(it),
         }

@@ -16,6 +16,9 @@ pub const HEAL_WITHIN: Nanos = 12 * SECOND;
 /// A home that dies in a calm cluster is replaced, and what was its own serves again, within this: 80 ms of detection, an
 /// election if it led (disks stall for 50 ms now and then), a commit, an announcement; vHBAs are not in it.
 pub const FAILOVER_WITHIN: Nanos = 1500 * MILLI;
+/// The machine ID of a server's replacement.
+pub const NEW_MACHINE: &str = "new-machine";
+
 /// The cluster's `server_lost_after` in worlds with spare servers: the minimum, so that faults outlast it.
 pub const SERVER_LOST_AFTER: Nanos = 2 * SECOND;
 /// How long a released identity rests, in seconds of the state's own time.

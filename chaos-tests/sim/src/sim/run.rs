@@ -11,6 +11,7 @@ use super::faults::{self, Fault};
 use super::invariants::{FAILOVER_BOUND, SERVES};
 use super::judge::Judge;
 use super::network::Node;
+use super::new_machine::replace_machine;
 use super::params::{FAILOVER_WITHIN, GRACES, HEAL_WITHIN, Params, SAFETY, WARM_UP};
 use super::queue::{MILLI, Nanos, SECOND};
 use super::quorum_loss::lose_quorum;
@@ -120,6 +121,9 @@ fn run(options: &Options, judge: Judge) -> Outcome {
         if healed.is_some() && world.ctx.params.services && world.ctx.params.spare_servers > 0 {
             free_spares(&mut world);
             recovery = world.run_until(world.ctx.now + 2 * CALM).then(|| break_service(&mut world)).flatten();
+        }
+        if healed.is_some() && dead.is_none() && (has_long_grace || world.ctx.params.services) {
+            replace_machine(&mut world, &mut chance);
         }
         settle(&mut world);
     }

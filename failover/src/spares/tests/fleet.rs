@@ -90,6 +90,7 @@ fn profile(called: &str, server: &str, options: &[&str]) -> Profile {
         pending,
         prepared: None,
         claims: Default::default(),
+        former_machine: None,
     };
     let mut service_state = ServiceState::default();
     let mut application = Application { on_server_loss: OnServerLoss::Spare, ..Application::default() };
@@ -135,6 +136,7 @@ fn profile(called: &str, server: &str, options: &[&str]) -> Profile {
         application,
         last_move,
         service_state,
+        volumes: Vec::new(),
         description: Default::default(),
     }
 }

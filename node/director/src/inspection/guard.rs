@@ -138,7 +138,7 @@ fn can_disrupt(operation: &Operation) -> bool {
         UpdateVnic { .. } | DeleteVnic { .. } | UpdateVhba { .. } | DeleteVhba { .. } => true,
         CancelRelease { .. } => true,
         // The interruption is what the operator asks for, and the disks stay.
-        ControlService { .. } => false,
+        ControlService { .. } | AcceptVolume { .. } => false,
         AdvanceMove { step, .. } => match step {
             MoveStep::Prepare { .. } => true,
             // Directors take these steps themselves.
@@ -161,7 +161,7 @@ fn can_disrupt(operation: &Operation) -> bool {
         ConfirmOff { .. } => false,
         // These leave devices, disks and services in place.
         Finalize { .. } | SetTiming { .. } | TransferLeadership { .. } | Rename { .. } | RenameAdapter { .. } => false,
-        UpdatePool { .. } | UpdateQosPolicy { .. } | EnforceQosPolicies => false,
+        UpdatePool { .. } | UpdateQosPolicy { .. } | UpdateQosRates { .. } | EnforceQosPolicies => false,
         UpdateUser { .. } | SetUserKey { .. } | JoinServer { .. } | NoteToken { .. } | NoteRefusal { .. } => false,
         RecordProblems(_) | AcknowledgeProblem { .. } | ChangeTask(_) | ChangeCa(_) => false,
         // Directors propose these themselves, or derive them from an operation that was checked.

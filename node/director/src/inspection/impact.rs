@@ -403,17 +403,10 @@ mod tests {
             application: Default::default(),
             last_move: None,
             service_state: Default::default(),
+            volumes: Vec::new(),
             vnics: [(name("eth0"), vnic)].into(),
             vhbas: [(name("hba0"), vhba)].into(),
-            binding: Some(Binding {
-                server: name("s1"),
-                phase,
-                renamed,
-                since: None,
-                pending: None,
-                prepared: None,
-                claims: Default::default(),
-            }),
+            binding: Some(Binding { phase, renamed, ..Binding::active(name("s1"), None) }),
             description: Default::default(),
         }
     }

@@ -32,7 +32,7 @@ impl Core {
         let state = self.leads().then(|| self.state.read())?;
         let adds_guarantee = match next {
             Some(Operation::CreateQosPolicy(policy)) => policy.min_mbps > 0,
-            Some(Operation::UpdateQosPolicy { policy, .. }) => {
+            Some(Operation::UpdateQosPolicy { policy, .. } | Operation::UpdateQosRates { policy, .. }) => {
                 policy.min_mbps > 0 && state.qos_policies().get(&policy.name).is_some_and(|it| it.value.enforced)
             }
             Some(Operation::EnforceQosPolicies) => true,

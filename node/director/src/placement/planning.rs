@@ -3,9 +3,11 @@
 use twinrail_common::clock;
 use twinrail_common::telemetry;
 use twinrail_control::planned_change;
+use twinrail_control::readdress;
 use twinrail_failover::placement::{self, View};
 use twinrail_proto::domain::{
     AdapterId, AdapterKind, FailoverCause, HomeMove, Name, Profile, QosPolicy, ResourceKey, ResourceKind, Revision,
+    Server,
 };
 use twinrail_proto::grpc::convert::adapter_name;
 use twinrail_raft_store::state::{Operation, Rejection, State, Vocabulary};
@@ -54,6 +56,7 @@ impl Core {
                     let checked = self.claims.check((name, machine_id, *rails), &self.state.read(), &path_table, delay);
                     checked.map_err(CallError::Claim)?;
                 }
+                check_new_addresses(self, operation)?;
                 self.check_level(operation)?;
                 match self.director_without(Vocabulary::TAKES_BACK) {
                     Some(_) => Ok(operation.clone()),
@@ -121,4 +124,27 @@ fn adapter_id(profile: &Profile, kind: AdapterKind, name: &Name) -> Result<Adapt
     let found = profile.adapters().find(|it| it.kind == kind && it.name == name);
     let unknown = || Rejection::AdapterNotFound { adapter: adapter_name(&profile.name, kind, name) };
     found.map(|it| it.id).ok_or_else(|| CallError::Rejected(unknown()))
+}
+
+/// Refuses other addresses for a server's machine while a director may be serving it at the old ones.
+fn check_new_addresses(core: &Core, operation: &Operation) -> Result<(), CallError> {
+    let (called, machine, rails) = match operation {
+        Operation::AttachServer { name, machine_id, rails, .. } => (name, Some(machine_id), *rails),
+        Operation::UpdateServer { server: Server { name, machine_id, rails: Some(rails), .. }, .. } => {
+            (name, machine_id.as_ref(), *rails)
+        }
+        _ => return Ok(()),
+    };
+    let failed = core.control.read(|control| control.failed_directors());
+    let state = core.state.read();
+    let is_renumbered = |server: &&Server| {
+        server.rails.is_some_and(|known| known != rails) && (machine.is_none() || machine == server.machine_id.as_ref())
+    };
+    let Some(Server { name, .. }) = state.server_called(called).filter(is_renumbered) else { return Ok(()) };
+    let Some(director) = readdress::possible_home(&state, name, failed.iter()) else { return Ok(()) };
+    Err(CallError::InvalidTarget(format!(
+        "cannot change the addresses of server '{name}': the unreachable director {director} may be serving it at the old \
+         ones, under a quorum grace. Bring that director back, or power it off and run `twinrail director confirm-off \
+         {director}`"
+    )))
 }

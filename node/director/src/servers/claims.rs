@@ -20,7 +20,7 @@ use serde::{Deserialize, Serialize};
 use twinrail_common::clock;
 use twinrail_common::link::LONGEST_RETRY;
 use twinrail_common::link::PathTable;
-use twinrail_control::CutOff;
+use twinrail_control::{CutOff, readdress};
 use twinrail_datapath::Machine;
 use twinrail_failover::Moment;
 use twinrail_proto::domain::{Name, Rail, RailAddresses};
@@ -51,7 +51,7 @@ pub enum ClaimError {
     Copy { server: Name, known: RailAddresses, here: RailAddresses },
     #[error(
         "server '{server}' was last at {}; this machine at {} can attach once the old addresses have been silent for \
-         {} s",
+         {} s, and their permits have ended",
         both(known),
         both(here),
         SILENT.as_secs()
@@ -71,11 +71,11 @@ enum Verdict {
 }
 
 /// `heard`: when the known addresses were heard last. `delay`: how late that may come here.
-fn judge(asked: Moment, heard: Option<Moment>, delay: Duration, now: Moment) -> Verdict {
+fn judge(asked: Moment, heard: Option<Moment>, delay: Duration, permit: Duration, now: Moment) -> Verdict {
     let heard = heard.unwrap_or_default();
     if heard > asked + UNDER_WAY + delay {
         Verdict::Copy
-    } else if now.since(heard.max(asked)) > SILENT + delay {
+    } else if now.since(heard.max(asked)) > SILENT.max(permit) + delay {
         Verdict::Moved
     } else {
         Verdict::NotYet
@@ -144,7 +144,7 @@ impl ClaimBook {
         if self.is_another_at(&server, known, now) {
             heard = None;
         }
-        match judge(asked, heard, delay, now) {
+        match judge(asked, heard, delay, readdress::permit_wait(state, &server), now) {
             Verdict::Moved => Ok(()),
             Verdict::Copy if self.is_sure(&server, now) => Err(ClaimError::Copy { server, known, here }),
             Verdict::Copy | Verdict::NotYet => Err(ClaimError::NotYet { server, known, here }),
@@ -240,7 +240,13 @@ mod tests {
 
     /// A machine asks from 100 s on.
     fn verdict(heard_ms: Option<u64>, now_ms: u64) -> Verdict {
-        judge(Moment::from_millis(100_000), heard_ms.map(Moment::from_millis), DELAY, Moment::from_millis(now_ms))
+        judge(
+            Moment::from_millis(100_000),
+            heard_ms.map(Moment::from_millis),
+            DELAY,
+            Duration::ZERO,
+            Moment::from_millis(now_ms),
+        )
     }
 
     #[test]

@@ -6,8 +6,10 @@ use std::time::Duration;
 
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep, timeout};
-use twinrail_proto::domain::{BindingPhase, Claims, Name, Profile, Revision};
-use twinrail_proto::grpc::convert::{read_address_claims, write_address_claims, write_disk_claims};
+use twinrail_proto::domain::{BindingPhase, Claims, MountSource, Name, Profile, Revision, Volume};
+use twinrail_proto::grpc::convert::{
+    read_address_claims, read_volumes, write_address_claims, write_disk_claims, write_volumes,
+};
 use twinrail_proto::grpc::internal::v1::AssignedClaims;
 use twinrail_proto::grpc::v1::ApplicationState;
 use twinrail_raft_store::state::{Operation, State, Vocabulary};
@@ -27,6 +29,7 @@ struct Request {
     revision: Revision,
     /// What can be committed now. `None`: only refused disks differ.
     claims: Option<Claims>,
+    volumes: Vec<Volume>,
     /// The refused disks, each with a description of its writer.
     writers: BTreeMap<String, String>,
 }
@@ -41,9 +44,9 @@ pub(super) async fn follow_claims(cluster: &Cluster, server: &Name, reported: &N
             if !core.leads() {
                 sleep(FOLLOWER_PAUSE).await;
             }
-            for Request { profile, revision, claims, .. } in requests(core, server) {
+            for Request { profile, revision, claims, volumes, .. } in requests(core, server) {
                 let Some(claims) = claims else { continue };
-                let operation = Operation::Claim { profile, claims, if_match: revision };
+                let operation = Operation::Claim { profile, claims, if_match: revision, volumes };
                 let deadline = Instant::now() + REGISTER_TIMEOUT;
                 if let Ok(applied) = cluster.apply(operation, format!("server {server}"), deadline).await {
                     core.applied(applied.revision).await;
@@ -60,6 +63,7 @@ pub(super) fn assigned(core: &Core, state: &State, profile: &Profile) -> Option<
     Some(AssignedClaims {
         disks: Some(write_disk_claims(&claims.disks)),
         addresses: Some(write_address_claims(&claims.addresses)),
+        volumes: (state.level() >= Vocabulary::RELEASE_0_5).then(|| write_volumes(&profile.volumes)),
         writers: request(core, state, profile).map(|request| request.writers).unwrap_or_default(),
     })
 }
@@ -84,7 +88,9 @@ fn request(core: &Core, state: &State, profile: &Profile) -> Option<Request> {
         disks: report.disks.map_or_else(|| committed.disks.clone(), |disks| disks.names.into_iter().collect()),
         addresses: report.addresses.as_ref().map_or_else(|| committed.addresses.clone(), read_address_claims),
     };
-    if claims == *committed {
+    let mut volumes = report.new_volumes.as_ref().map(read_volumes).unwrap_or_default();
+    volumes.retain(|volume| lacks_volume(profile, volume.source));
+    if claims == *committed && volumes.is_empty() {
         return None;
     }
     let describe_writer = |disk: &String| {
@@ -95,6 +101,13 @@ fn request(core: &Core, state: &State, profile: &Profile) -> Option<Request> {
     if !writers.is_empty() {
         // New disks are granted together, so that two profiles cannot each hold a disk that the other waits for.
         claims.disks.retain(|disk| committed.disks.contains(disk));
+        volumes.clear();
     }
-    Some(Request { profile: profile.name.clone(), revision, claims: (claims != *committed).then_some(claims), writers })
+    let claims = (claims != *committed || !volumes.is_empty()).then_some(claims);
+    Some(Request { profile: profile.name.clone(), revision, claims, volumes, writers })
+}
+
+fn lacks_volume(profile: &Profile, source: MountSource) -> bool {
+    profile.mount_sources().iter().any(|(_, used)| *used == source)
+        && !profile.volumes.iter().any(|volume| volume.source == source && volume.name.is_some())
 }

@@ -47,6 +47,7 @@ struct Attached {
     paths: Vec<ServerPath>,
     problems: Vec<Problem>,
     version: String,
+    watchdog: String,
     rail_mbps: Option<u32>,
     offer: Offer,
     applications: Vec<ApplicationReport>,
@@ -120,6 +121,10 @@ impl AgentHub {
     /// Empty if the agent is not attached, or is older than 0.3.
     pub fn version(&self, server: &Name) -> String {
         self.agents.lock().get(server).map(|agent| agent.version.clone()).unwrap_or_default()
+    }
+
+    pub fn watchdog(&self, server: &Name) -> String {
+        self.agents.lock().get(server).map(|agent| agent.watchdog.clone()).unwrap_or_default()
     }
 
     /// A server is not trusted to write to the operator's terminal, so only printable characters are kept.
@@ -277,6 +282,8 @@ impl AgentHub {
                 agent.offer.applications = read_defined(&report.defined);
             }
             agent.offer.own_devices = report.own_devices.iter().filter_map(|name| name.parse().ok()).collect();
+            agent.watchdog =
+                report.watchdog.chars().filter(|letter| !letter.is_control()).take(LONGEST_VERSION).collect();
             agent.prepared = report.prepared;
             agent.ca_progress = report.ca_progress;
             agent.rail_mbps = report.rail_mbps.filter(|it| *it > 0);

@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 
-use crate::domain::AdapterId;
+use crate::domain::{AdapterId, MountSource, Volume};
 use crate::grpc::internal::v1::address_claims::Address;
-use crate::grpc::internal::v1::{AddressClaims, DiskClaims};
+use crate::grpc::internal::v1::{AddressClaims, DiskClaims, Volumes, volumes};
 
 pub fn write_disk_claims(disks: &BTreeSet<String>) -> DiskClaims {
     DiskClaims { names: disks.iter().cloned().collect() }
@@ -20,4 +20,20 @@ pub fn write_address_claims(addresses: &BTreeSet<(AdapterId, IpAddr)>) -> Addres
 pub fn read_address_claims(claims: &AddressClaims) -> BTreeSet<(AdapterId, IpAddr)> {
     let read = |address: &Address| Some((AdapterId(address.adapter), address.ip.parse().ok()?));
     claims.addresses.iter().filter_map(read).collect()
+}
+
+pub fn write_volumes(volumes: &[Volume]) -> Volumes {
+    let write = |Volume { source, name }: &Volume| {
+        let MountSource { adapter, lun, partition } = *source;
+        volumes::Volume { adapter: adapter.0, lun, partition, name: name.clone() }
+    };
+    Volumes { volumes: volumes.iter().map(write).collect() }
+}
+
+pub fn read_volumes(Volumes { volumes }: &Volumes) -> Vec<Volume> {
+    let read = |volumes::Volume { adapter, lun, partition, name }| Volume {
+        source: MountSource { adapter: AdapterId(adapter), lun, partition },
+        name,
+    };
+    volumes.iter().cloned().map(read).collect()
 }

@@ -35,7 +35,7 @@ pub use adapter::{
     write_vnic, write_vnic_template,
 };
 pub use application::{ApplicationFields, read_application, write_application, write_move_problem, write_profile_move};
-pub use claims::{read_address_claims, write_address_claims, write_disk_claims};
+pub use claims::{read_address_claims, read_volumes, write_address_claims, write_disk_claims, write_volumes};
 pub use description::read_description;
 pub use director::{read_director, write_admin_state, write_director, write_director_role};
 pub use failover::write_failover;

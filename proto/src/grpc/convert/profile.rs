@@ -7,8 +7,18 @@ use super::{
 };
 
 pub fn write_profile(profile: &Profile, stamp: Stamp) -> v1::Profile {
-    let Profile { name, template, vnics, vhbas, binding, application, last_move, service_state: _, description } =
-        profile;
+    let Profile {
+        name,
+        template,
+        vnics,
+        vhbas,
+        binding,
+        application,
+        last_move,
+        service_state: _,
+        volumes: _,
+        description,
+    } = profile;
     let ApplicationFields {
         mounts,
         service,
@@ -59,7 +69,7 @@ pub fn write_profile(profile: &Profile, stamp: Stamp) -> v1::Profile {
 
 /// A pending release shows as RELEASING: clients wait in that state until the profile has left its server.
 fn write_binding(binding: &Binding) -> v1::Binding {
-    let Binding { server, phase, renamed: _, since: _, pending, prepared, claims: _ } = binding;
+    let Binding { server, phase, renamed: _, since: _, pending, prepared, claims: _, former_machine: _ } = binding;
     let stays = *phase == BindingPhase::Active && pending.is_none();
     v1::Binding {
         server: resource_name(ResourceKind::Server, server),

@@ -24,6 +24,7 @@ impl Operation {
             Self::TakeBack { operation, .. } => operation.must_fit(),
             Self::CompleteRelease { .. }
             | Self::ControlService { .. }
+            | Self::AcceptVolume { .. }
             | Self::Claim { .. }
             | Self::KeepBinding { .. }
             | Self::RecordLinkSpeeds(_)

@@ -270,6 +270,11 @@ impl Described for Profile {
         let mut fields: Vec<Field> = optional("template", &self.template).into_iter().chain(server).collect();
         fields.extend(self.application.fields());
         fields.extend(self.service_state.stopped.then(|| field("stopped", true)));
+        for (mount, source) in self.mount_sources() {
+            let name =
+                self.volumes.iter().find(|volume| volume.source == source).and_then(|volume| volume.name.clone());
+            fields.extend(name.map(|name| (format!("volume[{mount}]").into(), name)));
+        }
         fields.extend(optional("start_requested_at_revision", &self.service_state.started_at));
         fields.extend(note(&self.description));
         fields
@@ -282,7 +287,9 @@ impl Described for Profile {
     }
 }
 
-fn binding_text(Binding { server, phase, renamed: _, since: _, pending, prepared, claims: _ }: &Binding) -> String {
+fn binding_text(
+    Binding { server, phase, renamed: _, since: _, pending, prepared, claims: _, former_machine: _ }: &Binding,
+) -> String {
     match phase {
         BindingPhase::Active => match pending.as_ref().map(|it| (&it.to, it.stopping_since)) {
             None => prepared

@@ -18,7 +18,8 @@ pub(super) fn check(state: &State) -> Vec<String> {
             problems.extend(clash.map(|name| format!("{server} has two devices {name}")));
         }
         let Some(binding) = &profile.binding else { continue };
-        if binding.target() == Some(&binding.server) {
+        // A release may end on the same server, after its machine was replaced.
+        if binding.target() == Some(&binding.server) && binding.phase == BindingPhase::Active {
             problems.push(format!("{} moves to the server that it is on", profile.name));
         }
         if binding.stopping_since().is_some() && profile.unfinished_move().is_none() {

@@ -121,12 +121,13 @@ fn all_gateways(resources: &impl Resources) -> BTreeSet<IpAddr> {
     of_profiles.chain(of_templates).flat_map(|settings| &settings.routes).filter_map(|route| route.gateway()).collect()
 }
 
-/// Other vNICs may route through an address that a vNIC already has, because a profile can be a router.
+/// A vNIC cannot be its own gateway. It can be that of others, because a profile can be a router; older rules allow
+/// this only if it had the address first.
 fn check_gateways(draft: &Draft<'_>, vnic: &Vnic, path: &str) -> Result<(), Rejection> {
     let had: Vec<_> = before(draft, vnic).into_iter().flat_map(scoped).collect();
     for address in scoped(vnic) {
         let (lan, vlan, ip) = address;
-        let is_new = !had.contains(&address);
+        let is_new = !had.contains(&address) && draft.rules < rules::EXPLICIT_GATEWAYS;
         let routes_through = |other: &Vnic| {
             let is_concerned = other.id == vnic.id || is_new && scope(other) == (lan, vlan);
             is_concerned && other.settings.routes.iter().any(|route| route.gateway() == Some(ip))

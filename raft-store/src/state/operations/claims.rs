@@ -33,12 +33,15 @@ pub(super) fn replace(
 
 /// The claims come from a server, which must not be able to grow the state without bound.
 fn check_size(claims: &Claims) -> Result<(), Rejection> {
-    let is_name = |disk: &String| disk.len() <= MAX_DISK_NAME && disk.bytes().all(|byte| byte.is_ascii_graphic());
-    let disks_fit = claims.disks.len() <= MAX_MOUNTS && claims.disks.iter().all(is_name);
+    let disks_fit = claims.disks.len() <= MAX_MOUNTS && claims.disks.iter().all(|disk| is_disk_name(disk));
     if disks_fit && claims.addresses.len() <= MAX_ADAPTERS_PER_PROFILE * MAX_IP_ENTRIES {
         return Ok(());
     }
     Err(invalid("claims", "too many disks or addresses, or an invalid disk name"))
+}
+
+pub(super) fn is_disk_name(disk: &str) -> bool {
+    disk.len() <= MAX_DISK_NAME && disk.bytes().all(|byte| byte.is_ascii_graphic())
 }
 
 impl State {

@@ -20,6 +20,7 @@ mod qos_policies;
 mod receipts;
 mod recovery;
 mod rename;
+mod replaced_machines;
 mod servers;
 mod templates;
 mod users;
@@ -27,6 +28,7 @@ mod vhbas;
 mod vms;
 mod vnic_settings;
 mod vnics;
+mod volumes;
 
 use twinrail_proto::domain::{AdapterKind, Director, Name, ResourceKey, ResourceKind, Server, Timing};
 
@@ -49,6 +51,10 @@ pub(super) fn run<'a>(draft: &mut Draft<'a>, command: &'a Command) -> Result<(),
     if command.rules >= rules::FORGET_DELETED_DEVICES {
         draft.forget_devices_of_deleted_adapters();
     }
+    if command.rules >= rules::REPLACED_MACHINES {
+        replaced_machines::settle(draft)?;
+    }
+    volumes::forget_unused(draft)?;
     addresses::settle(draft)?;
     delegation::check_edited(draft)?;
     vms::check_edited(draft)?;
@@ -106,6 +112,7 @@ fn run_on_machines(draft: &mut Draft<'_>, operation: &Operation) -> Result<(), R
         UpdatePool { pool, if_match } => pools::update(draft, pool, *if_match),
         CreateQosPolicy(policy) => qos_policies::create(draft, policy),
         UpdateQosPolicy { policy, if_match } => qos_policies::update(draft, policy, *if_match),
+        UpdateQosRates { policy, if_match } => qos_policies::update_rates(draft, policy, *if_match),
         EnforceQosPolicies => qos_policies::enforce(draft),
         RecordLinkSpeeds(speeds) => {
             draft.extras.link_speeds = Some(speeds.clone());
@@ -154,7 +161,11 @@ fn run_on_profiles(draft: &mut Draft<'_>, operation: &Operation) -> Result<(), R
         CancelRelease { profile, if_match } => bindings::cancel(draft, profile, *if_match),
         AdvanceMove { profile, step, if_match } => moves::advance(draft, profile, step, *if_match),
         ControlService { profile, action, if_match } => recovery::control(draft, profile, *action, *if_match),
-        Claim { profile, claims, if_match } => claims::replace(draft, profile, claims, *if_match),
+        Claim { profile, claims, if_match, volumes } => {
+            claims::replace(draft, profile, claims, *if_match)?;
+            volumes::record(draft, profile, volumes)
+        }
+        AcceptVolume { profile, mount, if_match } => volumes::accept(draft, profile, mount, *if_match),
         KeepBinding { profile, server, since, renamed } => bindings::keep(draft, profile, server, *since, renamed),
         // `State::commit` applies this operation, because the set of awaited servers is not a resource.
         StopAwaiting { .. } => Ok(()),

@@ -30,6 +30,7 @@ pub(super) fn create(draft: &mut Draft<'_>, name: &Name, spec: &ProfileSpec) -> 
         application,
         last_move: None,
         service_state: Default::default(),
+        volumes: Vec::new(),
         description: spec.description.clone(),
     })?;
     for (adapter, vnic) in template.iter().flat_map(|template| &template.vnics) {

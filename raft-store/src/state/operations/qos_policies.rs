@@ -22,6 +22,15 @@ pub(super) fn update(draft: &mut Draft<'_>, policy: &QosPolicy, if_match: Option
     Ok(())
 }
 
+pub(super) fn update_rates(
+    draft: &mut Draft<'_>,
+    policy: &QosPolicy,
+    if_match: Option<Revision>,
+) -> Result<(), Rejection> {
+    let description = draft.require::<QosPolicy>(&policy.name)?.description.clone();
+    update(draft, &QosPolicy { description, ..policy.clone() }, if_match)
+}
+
 pub(super) fn enforce(draft: &mut Draft<'_>) -> Result<(), Rejection> {
     for name in draft.names_where::<QosPolicy>(|it| !it.enforced) {
         draft.edit::<QosPolicy>(&name)?.enforced = true;

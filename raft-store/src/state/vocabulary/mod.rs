@@ -63,6 +63,7 @@ impl Operation {
             CreateQosPolicy(policy) => policy.level(),
             // An update ignores `enforced`.
             UpdateQosPolicy { policy, if_match: _ } => QosPolicy { enforced: false, ..policy.clone() }.level(),
+            UpdateQosRates { policy, if_match: _ } => Vocabulary::RELEASE_0_5.max(policy.level()),
             EnforceQosPolicies | RecordLinkSpeeds(_) => Vocabulary::RELEASE_0_3,
             CreateAccessList(list) | UpdateAccessList { list, if_match: _ } => list.level(),
             CreateTemplate(template) | UpdateTemplate { template, if_match: _ } => template.level(),
@@ -89,7 +90,8 @@ impl Operation {
             CancelRelease { profile: _, if_match: _ } | StopAwaiting { server: _ } => Vocabulary::RELEASE_0_3,
             AdvanceMove { profile: _, step, if_match: _ } => step.level(),
             ControlService { profile: _, action, if_match: _ } => action.level(),
-            Claim { profile: _, claims, if_match: _ } => claims.level(),
+            Claim { profile: _, claims, if_match: _, volumes } => claims.level().max(volumes.level()),
+            AcceptVolume { profile: _, mount: _, if_match: _ } => Vocabulary::RELEASE_0_5,
             KeepBinding { profile: _, server: _, since: _, renamed } => renamed.level(),
 
             RecordProblems(problems) => Vocabulary::RELEASE_0_4.max(problems.level()),

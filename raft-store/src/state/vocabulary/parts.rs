@@ -231,6 +231,7 @@ levels! {
     Prepared { Self { server: _, since: _ } => RELEASE_0_3 }
     Renamed { Self { profile: _, adapters: _ } => RELEASE_0_3 }
     Claims { Self { disks: _, addresses: _, uid: _ } => RELEASE_0_4 }
+    Volume { Self { source: MountSource { adapter: _, lun: _, partition: _ }, name: _ } => Vocabulary::RELEASE_0_5 }
     ProfileMove {
         Self { from: _, to: _, state, server_lost: _, live: _, began: _, steps, problem, failure } => {
             highest([state.level(), steps.level(), problem.level(), RELEASE_0_4.when(failure.is_some())])

@@ -6,7 +6,7 @@ use std::net::IpAddr;
 use twinrail_proto::domain::{
     AdapterId, AdapterKind, AdminState, Claims, Director, DirectorId, DirectorRole, Epoch, FailoverCause, HomeMove,
     Lan, Name, PendingRelease, Pool, PoolRanges, QosPolicy, RailAddresses, ResourceKey, ResourceKind, Revision,
-    SanPort, SanSpec, Server, Template, TemplateMode, Timing, UnixMillis,
+    SanPort, SanSpec, Server, Template, TemplateMode, Timing, UnixMillis, Volume,
 };
 use twinrail_raft_store::state::{CaChange, Former, Operation, ProfileSpec, State, TaskChange};
 
@@ -175,8 +175,16 @@ fn parse_profiles(verb: &str, words: &mut Line<'_>, state: &State, if_match: Opt
             let profile = words.name();
             let if_match = if_match.unwrap_or(state.profiles()[&profile].modified);
             let disks = std::iter::from_fn(|| words.option("disk")).collect();
-            Operation::Claim { profile, claims: Claims { disks, ..Claims::default() }, if_match }
+            let sources = state.profiles()[&profile].value.mount_sources();
+            let volumes = words.option("volume").map(|name| Volume { source: sources[0].1, name: Some(name) });
+            Operation::Claim {
+                profile,
+                claims: Claims { disks, ..Claims::default() },
+                if_match,
+                volumes: Vec::from_iter(volumes),
+            }
         }
+        "accept-volume" => Operation::AcceptVolume { profile: words.name(), mount: words.name(), if_match },
         "cancel" => Operation::CancelRelease { profile: words.name(), if_match },
         "complete" => {
             let (profile, from) = (words.name(), words.next());

@@ -233,6 +233,7 @@ fn machines() -> impl Strategy<Value = String> {
         1 => director().prop_map(|name| format!("delete-director {name}")),
         1 => (1u64..6, select(vec!["x", "y"])).prop_map(|(id, store)| format!("claim-director {id} {store}")),
         1 => (server(), 1u64..6).prop_map(|(name, max)| format!("update-server {name} max={max}")),
+        1 => server().prop_map(|name| format!("forget-machine {name}")),
         1 => server().prop_map(|name| format!("delete-server {name}")),
         2 => (server(), select(vec!["m", "n"]), 1u8..4).prop_map(|(name, machine, host)| {
             format!("attach {name} {machine} 10.8.0.{host} 10.9.0.{host}")

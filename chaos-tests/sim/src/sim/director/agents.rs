@@ -67,7 +67,7 @@ impl Director {
             let (node, peer) = (self.node(), Node::Server(server));
             let Some(attached) = self.agents.attached.get(&server) else { continue };
             if ctx.network.session(peer, node) == attached.stream {
-                if ctx.network.perceives_any(node, peer, ctx.now) {
+                if ctx.network.perceives_any(node, peer, ctx.now) && ctx.names.is_registered(peer, &self.state) {
                     continue;
                 }
                 ctx.network.close(node, peer);

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::rc::Rc;
 
 use twinrail_proto::domain::Revision;
-use twinrail_raft_store::state::{Applied, Command, Operation, Outcome, RequestId};
+use twinrail_raft_store::state::{Applied, Command, Operation, Outcome, RequestId, Vocabulary};
 
 use super::Director;
 use crate::sim::bugs::Bug;
@@ -108,7 +108,9 @@ impl Director {
         };
         let (at, actor) = (self.clock.wall(ctx.now), format!("client {client}"));
         let intent = number << 8 | u64::from(client);
-        let command = Command { request_id: Some(request), at, actor, intent, rules: Command::NEWEST_RULES, operation };
+        let rules =
+            if ctx.has(Bug::NewMachineAtOnce) { Vocabulary::RELEASE_0_4.rules() } else { Command::NEWEST_RULES };
+        let command = Command { request_id: Some(request), at, actor, intent, rules, operation };
         if let Some(index) = self.propose(command, ctx) {
             let term = self.raft.term();
             self.calls.proposed.insert(index, Proposed { term, client, call: number });

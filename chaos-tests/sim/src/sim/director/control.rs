@@ -112,6 +112,7 @@ impl Director {
     fn look_at_paths(&mut self, ctx: &mut Context) {
         let directors = (0..ctx.params.directors).filter(|it| *it != self.me).map(Node::Director);
         let peers = directors.chain((0..ctx.params.servers).map(Node::Server));
+        let peers = peers.filter(|peer| ctx.names.is_registered(*peer, &self.state));
         let seen = peers.flat_map(|peer| Rail::ALL.map(|rail| (peer, rail)));
         let seen =
             seen.map(|(peer, rail)| (peer, rail, ctx.network.perceives(Node::Director(self.me), peer, rail, ctx.now)));
@@ -186,7 +187,7 @@ impl Director {
         for operation in &operations {
             if let Operation::AdvanceMove { profile, step: MoveStep::Replace { .. }, .. } = operation
                 && let Some(binding) = &self.state.profiles()[profile].value.binding
-                && let Some(server) = ctx.names.server(&binding.server)
+                && let Some(server) = ctx.names.machine(&binding.server, &self.state)
             {
                 ctx.observe(&Observation::Replaced { server });
             }

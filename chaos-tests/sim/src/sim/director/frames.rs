@@ -87,7 +87,7 @@ impl Director {
                 Bound::Hold(server) => (server, false),
                 Bound::Idle => continue,
             };
-            let Some(server) = ctx.names.server(server) else { continue };
+            let Some(server) = ctx.names.machine(server, &self.state) else { continue };
             let ahead = ctx.params.switches_ahead(server, self.me);
             for vnic in profile.vnics.values() {
                 let home = vnic.home.director.as_ref() == Some(&self.name);

@@ -16,7 +16,10 @@ use crate::sim::network::Node;
 impl Director {
     pub(super) fn ask_servers(&mut self, requests: BTreeMap<Name, Request>, ctx: &mut Context) {
         for (server, request) in requests {
-            let Some(server) = ctx.names.server(&server).filter(|server| self.is_attached(*server)) else { continue };
+            let Some(server) = ctx.names.machine(&server, &self.state).filter(|server| self.is_attached(*server))
+            else {
+                continue;
+            };
             let until = self.clock.true_time(request.asked_at + LEASE);
             ctx.stream(self.node(), Node::Server(server), Message::AskServerLease { request, until });
         }

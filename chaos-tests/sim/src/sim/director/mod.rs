@@ -190,6 +190,7 @@ impl Director {
 
     pub fn on_message(&mut self, from: Node, message: Message, ctx: &mut Context) {
         match (from, message) {
+            _ if !ctx.names.is_registered(from, &self.state) => ctx.network.close(self.node(), from),
             (Node::Director(from), Message::Raft(message)) => {
                 self.raft.on_message(from, message, self.now(ctx));
                 self.run_consensus(ctx);

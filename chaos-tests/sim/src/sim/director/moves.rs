@@ -173,7 +173,7 @@ impl Director {
     }
 
     fn check_target(&self, server: &Name, ctx: &Context) -> Check {
-        let is_attached = ctx.names.server(server).is_some_and(|server| self.is_attached(server));
+        let is_attached = ctx.names.machine(server, &self.state).is_some_and(|server| self.is_attached(server));
         if is_attached { Check::Passed } else { blocked("REASON_SERVER_OFFLINE") }
     }
 

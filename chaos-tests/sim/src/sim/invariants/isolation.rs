@@ -2,9 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use twinrail_proto::domain::{AdapterId, Epoch};
+use twinrail_proto::domain::{AdapterId, Binding, Epoch};
+use twinrail_raft_store::state::State;
 
 use super::{Invariant, Nanos, Observation};
+use crate::sim::params::NEW_MACHINE;
 
 #[derive(Debug, Default)]
 pub struct Isolation {
@@ -30,6 +32,13 @@ impl Isolation {
     }
 }
 
+/// A replacement has the number after the last server's. It gets an adapter only when the release is over.
+fn machine(state: &State, binding: &Binding) -> String {
+    let machine_id = binding.former_machine.as_ref().or(state.servers()[&binding.server].value.machine_id.as_ref());
+    let is_replacement = machine_id.is_none_or(|id| id == NEW_MACHINE);
+    if is_replacement { format!("s{}", state.servers().len() + 1) } else { binding.server.to_string() }
+}
+
 impl Invariant for Isolation {
     fn observe(&mut self, _: Nanos, observation: &Observation<'_>) -> Result<(), String> {
         match *observation {
@@ -39,7 +48,7 @@ impl Invariant for Isolation {
                     let Some(binding) = &profile.binding else { continue };
                     for adapter in profile.adapters().filter(|it| it.home.director.is_some()) {
                         let key = (adapter.id, adapter.home.epoch);
-                        self.servers.entry(key).or_insert_with(|| binding.server.to_string());
+                        self.servers.entry(key).or_insert_with(|| machine(state, binding));
                     }
                 }
                 Ok(())

@@ -35,6 +35,7 @@ pub const FAILOVER_BOUND: &str = "failover-bound";
 pub const REPLACEMENT_BOUND: &str = "replacement-bound";
 pub const RECOVERY_BOUND: &str = "recovery-bound";
 pub const GRACE_BOUND: &str = "grace-bound";
+pub const ONE_MACHINE: &str = "one-machine";
 
 pub trait Invariant {
     fn observe(&mut self, at: Nanos, observation: &Observation<'_>) -> Result<(), String>;
@@ -96,7 +97,7 @@ pub fn named(name: &str) -> anyhow::Result<&'static str> {
     let names: Vec<&'static str> = ALL
         .iter()
         .map(|it| it.0)
-        .chain([SERVES, FAILOVER_BOUND, REPLACEMENT_BOUND, RECOVERY_BOUND, GRACE_BOUND])
+        .chain([SERVES, FAILOVER_BOUND, REPLACEMENT_BOUND, RECOVERY_BOUND, GRACE_BOUND, ONE_MACHINE])
         .collect();
     harness::find("invariant", name, &names, |it| it)
 }

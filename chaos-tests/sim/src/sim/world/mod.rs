@@ -116,6 +116,19 @@ impl World {
         self.ctx.queue.push(HOST_EVERY, Event::HostSpeaks);
     }
 
+    /// Starts a second machine with the name of this server, and returns its number.
+    pub fn add_machine(&mut self, like: u8, rng: &mut Rng) -> u8 {
+        let Names { directors, servers } = &*self.ctx.names;
+        let servers = servers.iter().chain([&servers[usize::from(like)]]).cloned().collect();
+        self.ctx.names = Names { directors: directors.clone(), servers }.into();
+        let number = self.ctx.params.servers;
+        self.ctx.params.servers += 1;
+        let mut machine = Server::new(number, Clock::draw(rng), &self.ctx);
+        machine.start(AgentMemory::default(), &mut self.ctx);
+        self.servers.push(machine);
+        number
+    }
+
     /// Runs until this time, or until an invariant does not hold. False: it does not.
     pub fn run_until(&mut self, until: Nanos) -> bool {
         self.ctx.queue.push(until, Event::Phase);

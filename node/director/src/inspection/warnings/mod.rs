@@ -81,6 +81,9 @@ impl Check {
         for resource in resources {
             if let Resource::Profile(profile) = resource {
                 warnings.extend(diskless::check(core, profile));
+                if let Self::Settings(before) = &self {
+                    warnings.extend(networks::check_gateways(&core.state.read(), before.as_deref(), profile));
+                }
             }
             warnings.extend(match (&self, resource) {
                 (Self::Ports, Resource::Lan(lan)) => networks::check_ports(cluster, lan, deadline).await,

@@ -1,12 +1,15 @@
-//! LAN ports that do not work, and IP addresses that collide with a rail.
+//! LAN ports that do not work, and IP addresses that collide with a rail or a gateway.
 
 use futures::future::join_all;
 use tokio::task::spawn_blocking;
 use tokio::time::{Instant, timeout_at};
 use twinrail_datapath::{InterfaceAddress, interface_addresses};
-use twinrail_proto::domain::{AdapterKind, HostAddress, Lan, Pool, PoolRanges, Rail, Resource, ResourceKind};
+use twinrail_proto::domain::{
+    AdapterKind, HostAddress, Lan, Pool, PoolRanges, Profile, Rail, Resource, ResourceKind, Vnic,
+};
 use twinrail_proto::grpc::convert::{adapter_name, resource_name};
 use twinrail_proto::grpc::v1::{Disruption, Reason};
+use twinrail_raft_store::state::State;
 
 use super::warning;
 use crate::calls::cluster::Cluster;
@@ -41,6 +44,37 @@ pub(super) async fn check_addresses(core: &Core, resources: &[&Resource], deadli
                 assignment.description, own.address, own.prefix_length, core.own
             );
             warnings.push(warning(assignment.resource.clone(), Reason::AddressInRailSubnet, text));
+        }
+    }
+    warnings
+}
+
+/// A router's profile has the address of a gateway on purpose. In any other profile, it is a mistake.
+pub(super) fn check_gateways(state: &State, before: Option<&Profile>, profile: &Profile) -> Vec<Disruption> {
+    let mut warnings = Vec::new();
+    for vnic in profile.vnics.values() {
+        let previous = before.and_then(|before| before.vnics.get(&vnic.name));
+        for address in
+            vnic.addresses.iter().filter(|address| previous.is_none_or(|old| !old.addresses.contains(address)))
+        {
+            let ip = address.ip();
+            let routes_through = |other: &Vnic| {
+                let is_near = other.settings.lan == vnic.settings.lan && other.settings.vlan == vnic.settings.vlan;
+                is_near && other.settings.routes.iter().any(|route| route.gateway() == Some(ip))
+            };
+            if let Some((user, _)) =
+                state.profiles().iter().find(|(_, other)| other.value.vnics.values().any(routes_through))
+            {
+                let text = format!(
+                    "{ip} is the gateway of profile {user}; use another address, unless {} is that router",
+                    profile.name
+                );
+                warnings.push(warning(
+                    adapter_name(&profile.name, AdapterKind::Vnic, &vnic.name),
+                    Reason::AddressIsGateway,
+                    text,
+                ));
+            }
         }
     }
     warnings

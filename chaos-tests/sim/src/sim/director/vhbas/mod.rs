@@ -117,7 +117,7 @@ impl Director {
                 Bound::Hold(server) => (server, true),
                 Bound::Idle => continue,
             };
-            let Some(server) = ctx.names.server(server) else { continue };
+            let Some(server) = ctx.names.machine(server, &self.state) else { continue };
             let follows_server = !self.state.possible_grace(profile).is_none();
             for vhba in profile.vhbas.values() {
                 let is_stand_in = vhba.home.director.as_ref() != Some(&self.name);
