@@ -79,7 +79,7 @@ pub use edge::kernel::{mac_of, port_state};
 pub use error::{EdgeError, KernelError, Problem, PublishReport, StartError};
 pub use event::{Event, Events};
 pub use filter::{Filter, RuleMatches};
-pub use kernel::{DatapathKind, remove_remnants};
+pub use kernel::{DatapathKind, LeaseGate, remove_remnants};
 pub use lease::{Grant, Lease, Pause, StallGuard};
 pub use liveness::DownCause;
 pub use neighbours::{announce_addresses, probe_address};

@@ -15,7 +15,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 
 use twinrail_datapath_sys::{
-    LinkSettings, Tap, attach_classifier, configure_link, interface_index, interfaces, link_facts, link_traffic,
+    Hook, LinkSettings, Tap, attach_classifier, configure_link, interface_index, interfaces, link_facts, link_traffic,
     redirect_program, remove_link, set_link_alias,
 };
 
@@ -119,7 +119,8 @@ fn create_tap(spec: &DeviceSpec, port: VmPort) -> io::Result<i32> {
 
 fn wire(tap: i32, spec: &DeviceSpec) -> io::Result<()> {
     let lower = interface_index(&lower(spec).name)?;
-    let redirect = |(from, to)| attach_classifier(from, PRIORITY, "twinrail_vm", redirect_program(to)?.as_fd());
+    let redirect =
+        |(from, to)| attach_classifier(from, Hook::Ingress, PRIORITY, "twinrail_vm", redirect_program(to)?.as_fd());
     [(tap, lower), (lower, tap)].into_iter().try_for_each(redirect)
 }
 

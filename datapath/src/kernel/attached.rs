@@ -6,7 +6,7 @@ use std::os::fd::AsFd;
 use std::sync::{Arc, Mutex};
 
 use aya::Ebpf;
-use twinrail_datapath_sys::{attach_classifier, detach_classifier, has_classifier, link_facts};
+use twinrail_datapath_sys::{Hook, attach_classifier, detach_classifier, has_classifier, link_facts};
 
 use super::lock;
 use super::table::Table;
@@ -28,14 +28,14 @@ impl Attached {
     pub fn repair(attached: &Mutex<Self>, tunnel: i32) {
         let places: Vec<(i32, u16)> = lock(attached).programs.keys().copied().collect();
         // The lock is not held for the checks, so that they do not delay a new table.
-        let lacking = places.into_iter().filter(|&(device, priority)| !has_classifier(device, priority));
+        let lacking = places.into_iter().filter(|&(device, priority)| !has_classifier(device, Hook::Ingress, priority));
         lacking.for_each(|place| lock(attached).attach_again(place, tunnel));
         lock(attached).write_mtus();
     }
 
     pub fn attach(&mut self, name: &'static str, device: i32, priority: u16) -> io::Result<()> {
         let program = self.loaded.program(name).and_then(|it| it.fd().ok()).ok_or(io::ErrorKind::NotFound)?;
-        attach_classifier(device, priority, &format!("twinrail {name}"), program.as_fd())?;
+        attach_classifier(device, Hook::Ingress, priority, &format!("twinrail {name}"), program.as_fd())?;
         self.programs.insert((device, priority), name);
         self.write_mtus();
         Ok(())
@@ -44,7 +44,7 @@ impl Attached {
     /// A device that is gone has taken its program along.
     pub fn detach(&mut self, device: i32, priority: u16) {
         self.programs.remove(&(device, priority));
-        _ = detach_classifier(device, priority);
+        _ = detach_classifier(device, Hook::Ingress, priority);
     }
 
     fn attach_again(&mut self, (device, priority): (i32, u16), tunnel: i32) {

@@ -8,7 +8,7 @@ use std::os::linux::net::SocketAddrExt;
 use std::os::unix::net::{SocketAddr, UnixDatagram};
 use std::time::Duration;
 
-use twinrail_datapath_sys::{detach_classifier, interface_index, interfaces, notrack, remove_link};
+use twinrail_datapath_sys::{Hook, detach_classifier, interface_index, interfaces, notrack, remove_link};
 use twinrail_proto::domain::AdapterId;
 
 use super::esp::Esp;
@@ -55,7 +55,7 @@ impl Claim {
         if self.role == Role::Director && tunnel.is_some() {
             // Most devices have no such program.
             let ports = interfaces().unwrap_or_default().into_iter().filter(|it| !it.1.starts_with(AGENT_END));
-            ports.for_each(|(port, _)| _ = detach_classifier(port, PRIORITY));
+            ports.for_each(|(port, _)| _ = detach_classifier(port, Hook::Ingress, PRIORITY));
         }
         vnics.values().copied().chain(tunnel).try_for_each(remove_link).map_err(KernelError::Remove)?;
         // Without this role's tunnel they would be the other role's.

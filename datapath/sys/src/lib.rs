@@ -58,7 +58,7 @@ pub mod xfrm;
 pub use address::{InterfaceAddress, interface_addresses};
 pub use allocator::release_free_memory;
 pub use batch::{BATCH, ReceiveQueue, Received, SendBatch, SendQueue, StrippedTag};
-pub use classifier::{attach_classifier, detach_classifier, has_classifier};
+pub use classifier::{Hook, attach_classifier, detach_classifier, has_classifier};
 pub use clock::{awake_ns, monotonic_ns};
 pub use epoll::{Epoll, Events, Readiness};
 pub use ethtool::{link_speed, switch_offloads_off};

@@ -23,6 +23,7 @@ use twinrail_storage::commands::rdma::DataPorts;
 
 use super::core::{Core, SharedCore};
 use super::placement::vlan_probes::{deployed_vnics, probe_vlans};
+use super::vhba::lease_gates;
 
 const CHECK_EVERY: Duration = Duration::from_secs(2);
 /// A problem's text only counts further VLANs.
@@ -31,7 +32,8 @@ const MAX_LISTED_VLANS: usize = 16;
 pub(super) async fn watch_network(core: SharedCore, datapath: Weak<DirectorDatapath>) {
     tokio::select! {
         () = probe_vlans(core.clone()) => {}
-        () = check_rails_and_ports(core, datapath) => {}
+        () = lease_gates::follow_others(&core) => {}
+        () = check_rails_and_ports(core.clone(), datapath) => {}
     }
 }
 
@@ -56,8 +58,12 @@ async fn check_rails_and_ports(core: SharedCore, datapath: Weak<DirectorDatapath
         let Ok((mut rails, ports, newest)) = tokio::task::spawn_blocking(check).await else { return };
         rails.extend(core.links.paths().borrow().mtu_problems());
         rails.extend(core.frames.qos_status().problems.iter().map(write_problem).filter(is_fault));
+        let gate = lease_gates::check(&core).await;
+        let has_lease_gate = gate.is_ok();
+        rails.extend(gate.err().flatten());
         speeds.update(newest);
-        let report = NetworkReport { rails, ports, rail_mbps: speeds.slower(), probes: BTreeMap::new() };
+        let report =
+            NetworkReport { rails, ports, rail_mbps: speeds.slower(), probes: BTreeMap::new(), has_lease_gate };
         logged.log_network(report.rails.iter().chain(report.ports.values().flat_map(|it| &it.problems)));
         *core.peers.own_network.lock() = Arc::new(report);
         *core.peers.own_datapath.lock() = Some(write_datapath_kind(core.frames.datapath_kind()));

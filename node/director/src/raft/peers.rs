@@ -118,6 +118,13 @@ impl Peers {
         NetworkReport { probes, ..NetworkReport::clone(&self.own_network.lock()) }
     }
 
+    /// A director's last report, and the time of its last answer.
+    pub fn last_network(&self, id: DirectorId) -> Option<(Moment, Arc<NetworkReport>)> {
+        let all = self.told.lock();
+        let told = all.get(&id.0)?;
+        Some((told.last.as_ref()?.0, told.network.clone()))
+    }
+
     /// The other directors' reports that are younger than `max_age`.
     pub fn recent_networks(&self, max_age: Duration, now: Moment) -> Vec<(DirectorId, Arc<NetworkReport>)> {
         let is_recent = |told: &Told| matches!(told.last, Some((at, Answer::At { .. })) if now.since(at) < max_age);

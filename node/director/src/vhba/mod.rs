@@ -13,6 +13,7 @@ mod convert;
 mod duplicate_login;
 mod home;
 mod homes;
+pub mod lease_gates;
 mod leases;
 mod npiv;
 mod sans;
@@ -107,7 +108,7 @@ impl Vhbas {
         let servers = BTreeMap::new();
         let targets = TcpTargets::listen(Listening { addresses: rails, port: COMMAND_PORT, data, servers, keyring })?;
         // Only after the listener is bound: a second director process must not delete the ports of the first.
-        let sans = Sans::new(npiv::npiv_ports(rails)?, skip_fence);
+        let sans = Sans::new(npiv::npiv_ports(rails)?, lease_gates::load(rails), skip_fence);
         let refusals = targets.refusals();
         let targets = targets.split(threads)?;
         let waiters = targets.iter().map(|it| Waiter::new(&it.fd())).collect::<io::Result<Vec<_>>>()?;
@@ -161,6 +162,7 @@ impl Vhbas {
         };
         let stand_ins = table.vhbas.values().filter(|vhba| vhba.is_stand_in).map(|vhba| vhba.wwpn).collect();
         self.sans.npiv.iter().for_each(|npiv| npiv.set_stand_ins(&stand_ins));
+        self.sans.gate.iter().for_each(|gate| gate.set_stand_ins(&stand_ins));
         table.priorities = table.vhbas.keys().map(|&it| (it, priority(it))).collect();
         table.threads = self.spread.lock().assign(table.vhbas.keys().copied(), self.threads.len().max(1));
         self.shared.publish(number, table);
@@ -171,14 +173,16 @@ impl Vhbas {
 
     pub fn extend_lease(&self, grant: Grant) {
         self.sans.npiv.iter().for_each(|it| it.extend_lease(grant.until));
+        self.sans.gate.iter().for_each(|gate| gate.extend_quorum_lease(grant.until));
         self.shared.grant(grant);
     }
 
     pub fn extend_server_lease(&self, grant: Grant, vhbas: &[(AdapterId, Epoch)], state: &State) {
         for &(adapter, epoch) in vhbas {
             let vhba = state.adapter(adapter).and_then(|(profile, found)| profile.vhbas.get(found.name));
-            if let Some((npiv, vhba)) = self.sans.npiv.as_ref().zip(vhba) {
-                npiv.extend_server_lease(vhba.wwpn, grant.until);
+            if let Some(vhba) = vhba {
+                self.sans.npiv.iter().for_each(|npiv| npiv.extend_server_lease(vhba.wwpn, grant.until));
+                self.sans.gate.iter().for_each(|gate| gate.extend_server_lease(vhba.wwpn, grant.until));
             }
             self.shared.grant_server_lease(adapter, epoch, grant);
         }

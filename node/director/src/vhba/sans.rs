@@ -3,14 +3,14 @@
 //! A disk may be slow, so a SAN of files is opened outside the carrying thread and the task that enforces tables. While
 //! it is not open, its port is unusable and reports why.
 
-use std::collections::BTreeMap;
-use std::net::SocketAddr;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
 use twinrail_common::telemetry::error_text;
+use twinrail_datapath::LeaseGate;
 use twinrail_proto::domain::{
     ChapSecret, IscsiLogin, IscsiPort, LunNumber, Name, San, SanDisk, SanFence, SanFiles, SanKind, Wwn,
 };
@@ -18,7 +18,7 @@ use twinrail_storage::san::fc::{FcSan, NpivPorts};
 use twinrail_storage::san::file::{DiskConfig, FileSan, FileSanConfig};
 use twinrail_storage::san::iscsi::engine::Patience;
 use twinrail_storage::san::iscsi::login::{Chap, DigestOffer, Offer, Secret, TargetProof};
-use twinrail_storage::san::iscsi::{IscsiSan, Portals, VhbaChap};
+use twinrail_storage::san::iscsi::{IscsiSan, Portals, Ungated, VhbaChap};
 
 use super::table::Port;
 
@@ -36,6 +36,8 @@ pub struct Sans {
     inner: Arc<Mutex<Inner>>,
     /// `None` in a simulation.
     pub npiv: Option<Arc<NpivPorts>>,
+    /// `None` in a simulation, or if the kernel has refused it.
+    pub gate: Option<Arc<LeaseGate>>,
     /// For proving that tests bite: a former home's session at another portal group is left alone.
     skip_fence: bool,
 }
@@ -48,6 +50,7 @@ struct Inner {
     portals: BTreeMap<(Name, IscsiPort), Portals>,
     /// When a director that was replaced has certainly stopped.
     stopped_after: Option<Duration>,
+    ungated: Vec<Ungated>,
     /// Closed when no table names them any more: their threads are waited for.
     closing: Vec<FileSan>,
 }
@@ -64,8 +67,8 @@ struct Used {
 }
 
 impl Sans {
-    pub fn new(npiv: Arc<NpivPorts>, skip_fence: bool) -> Self {
-        Self { inner: Arc::default(), npiv: Some(npiv), skip_fence }
+    pub fn new(npiv: Arc<NpivPorts>, gate: Option<Arc<LeaseGate>>, skip_fence: bool) -> Self {
+        Self { inner: Arc::default(), npiv: Some(npiv), gate, skip_fence }
     }
 
     /// The ports by which `own` reaches these SANs; a SAN without an uplink here has no port. `renew` is called when
@@ -83,7 +86,9 @@ impl Sans {
             }
             if let Some(used) = inner.used.get_mut(&san.name) {
                 used.set_masks(masks(san));
-                used.portals.set_others(if self.skip_fence { Vec::new() } else { other_portals(san, own) });
+                if !self.skip_fence {
+                    set_other_portals(&used.portals, san, own);
+                }
                 used.vhba_chap.set(vhba_chap(san));
             }
         }
@@ -95,6 +100,12 @@ impl Sans {
         let mut inner = self.inner.lock();
         inner.stopped_after = Some(stopped_after);
         inner.portals.values().for_each(|it| it.set_stopped_after(stopped_after));
+    }
+
+    pub fn set_ungated(&self, ungated: Vec<Ungated>) {
+        let mut inner = self.inner.lock();
+        inner.portals.values().for_each(|portals| portals.set_ungated(ungated.clone()));
+        inner.ungated = ungated;
     }
 
     /// Closes retired SANs once their table is no longer in use. Their threads are joined in the background.
@@ -113,7 +124,9 @@ impl Sans {
             SanKind::Iscsi { ports, login } => {
                 let portals = inner.portals.entry((san.name.clone(), ports[own].clone())).or_default().clone();
                 inner.stopped_after.iter().for_each(|it| portals.set_stopped_after(*it));
+                portals.set_ungated(inner.ungated.clone());
                 let array = iscsi(&ports[own], login, san.fence, portals.clone(), vhba_chap.clone());
+                let array = IscsiSan { gate: self.gate.clone(), ..array };
                 (Port::Usable { generation, san: Arc::new(array) }, portals)
             }
             SanKind::Fc { ports } => {
@@ -204,11 +217,14 @@ async fn open(inner: Arc<Mutex<Inner>>, generation: u64, config: FileSanConfig, 
     }
 }
 
-/// By which other directors log in to the target that this one uses.
-fn other_portals(san: &San, own: &Name) -> Vec<SocketAddr> {
-    let (SanKind::Iscsi { ports, .. }, Some(used)) = (&san.kind, san.iscsi_port(own)) else { return Vec::new() };
-    let others = ports.iter().filter(|(director, port)| *director != own && port.target == used.target);
-    others.flat_map(|(_, port)| port.portals.clone()).collect()
+/// Records where the other directors log in.
+fn set_other_portals(portals: &Portals, san: &San, own: &Name) {
+    let (SanKind::Iscsi { ports, .. }, Some(used)) = (&san.kind, san.iscsi_port(own)) else { return };
+    let others = ports.iter().filter(|(director, _)| *director != own);
+    let others = others.flat_map(|(_, port)| port.portals.iter().map(|portal| (*portal, port.target.clone())));
+    let (same_target, other_targets): (BTreeSet<_>, _) = others.partition(|(_, target)| *target == used.target);
+    portals.set_others(same_target.into_iter().map(|(portal, _)| portal).collect());
+    portals.set_other_targets(other_targets);
 }
 
 pub(super) fn iscsi(
@@ -230,6 +246,7 @@ pub(super) fn iscsi(
         offer: Offer { header_digest, data_digest, ..Offer::default() },
         portals,
         login_fences: fence == SanFence::Login,
+        gate: None,
     }
 }
 

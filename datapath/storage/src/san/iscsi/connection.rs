@@ -1,10 +1,12 @@
 use std::io::{self, ErrorKind, IoSlice, Read, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::os::fd::{AsFd, BorrowedFd};
+use std::sync::Arc;
 
 use rand::Rng;
-use twinrail_datapath::Nanos;
+use twinrail_datapath::{LeaseGate, Nanos};
 use twinrail_datapath_sys::{Epoll, begin_connection, discard_on_close};
+use twinrail_proto::domain::Wwn;
 
 use super::engine::{Engine, Event, Failure, Patience};
 use super::login::{Challenge, Chap, LoginError, LoginRefusal, LoginSettings, Offer, TargetAddress};
@@ -26,6 +28,8 @@ pub struct Endpoint {
     /// RFC 7143, 10.9.1: with the initiator's name it identifies the session at the target.
     pub isid: [u8; 6],
     pub patience: Patience,
+    /// Limits the connection to the lease of this vHBA.
+    pub gate: Option<(Arc<LeaseGate>, Wwn)>,
 }
 
 impl Endpoint {
@@ -33,7 +37,7 @@ impl Endpoint {
     pub(super) fn for_discovery(portal: SocketAddr, initiator: &str, chap: Option<Chap>) -> Self {
         let login = LoginSettings { initiator: initiator.into(), target: None, chap, offer: Offer::default() };
         let [a, b, c]: [u8; 3] = rand::random();
-        Self { portal, login, isid: [0x80, a, b, c, 0, 0], patience: Patience::default() }
+        Self { portal, login, isid: [0x80, a, b, c, 0, 0], patience: Patience::default(), gate: None }
     }
 }
 
@@ -92,6 +96,9 @@ impl Connection {
             socket.set_nodelay(true)?;
             // Writes that wait in the kernel must not come when another home has the disk.
             discard_on_close(&socket)?;
+            if let Some((gate, wwpn)) = &self.endpoint.gate {
+                gate.cover(&socket, self.endpoint.portal.ip(), *wwpn)?;
+            }
             self.epoll.add(&socket, TOKEN)?;
             Ok(socket)
         });
@@ -301,7 +308,8 @@ mod tests {
     fn open(portal: SocketAddr) -> Connection {
         let (initiator, target) = ("naa.5001438000000001".into(), Some("iqn.a".into()));
         let login = LoginSettings { initiator, target, chap: None, offer: Offer::default() };
-        let endpoint = Endpoint { portal, login, isid: [0x80, 0, 0, 0, 0, 1], patience: Patience::default() };
+        let endpoint =
+            Endpoint { portal, login, isid: [0x80, 0, 0, 0, 0, 1], patience: Patience::default(), gate: None };
         Connection::open(endpoint, monotonic_ns()).unwrap()
     }
 

@@ -1,7 +1,7 @@
 //! A session that first ends the same identity's sessions at other portal groups, by a login and a logout at each. If a
 //! group is unreachable, the session waits: a former home may be logged in there and send its remaining commands until
 //! its lease ends, and the array may still execute the commands that it has received. A stand-in cannot wait for that
-//! lease, so its login fails instead.
+//! lease, so its login fails instead. So does any login while a former home without a lease gate may be hanging.
 
 use std::os::fd::{AsFd, BorrowedFd};
 
@@ -51,7 +51,8 @@ impl SessionAfterFormer {
         let epoll = Epoll::new().map_err(|error| cannot_wait(&error))?;
         let open = |it| FormerLogin::open(it, &endpoint, &epoll, now);
         let logins = former.into_iter().map(open).collect::<Result<_, _>>()?;
-        let phase = Phase::Former(FormerLogins { logins, again: Vec::new(), began: now, until: now });
+        let phase =
+            Phase::Former(FormerLogins { logins, again: Vec::new(), unreached: Vec::new(), began: now, until: now });
         Ok(Self { epoll, endpoint, portals, phase })
     }
 
@@ -64,15 +65,26 @@ impl SessionAfterFormer {
                 "without a quorum, a takeover must end the home's session at every portal, and one is unreachable";
             return Err(SessionEnd::Unavailable(problem.to_owned()));
         }
-        former.again.retain(|it| it.until > Some(now));
+        former.unreached.extend(former.again.extract_if(.., |next| next.until <= Some(now)));
         if former.logins.is_empty()
             && let Some(next) = former.again.pop()
         {
             let login = FormerLogin::open(next, &self.endpoint, &self.epoll, now)?;
             former.logins.push(FormerLogin { is_last_try: true, ..login });
         }
-        let is_done = former.logins.is_empty() && now >= former.until;
-        is_done.then(|| self.log_in(now)).transpose()
+        if !former.logins.is_empty() || now < former.until {
+            return Ok(None);
+        }
+        for unreached in &former.unreached {
+            if let Some(director) = self.portals.late_writer(unreached) {
+                return Err(SessionEnd::Unavailable(format!(
+                    "director {director} has no lease gate and does not answer, so it may still write through the \
+                     unreachable portal {}. Restart it, or power it off and run `twinrail director confirm-off {director}`",
+                    unreached.portal
+                )));
+            }
+        }
+        self.log_in(now).map(Some)
     }
 
     fn log_in(&self, now: Nanos) -> Result<IscsiSession, SessionEnd> {
@@ -89,6 +101,7 @@ struct FormerLogins {
     logins: Vec<FormerLogin>,
     /// Logins at two portals of one group may end each other. These are tried again one by one, while their wait lasts.
     again: Vec<Former>,
+    unreached: Vec<Former>,
     began: Nanos,
     /// The end of the wait for the portals that were not reached.
     until: Nanos,
@@ -97,10 +110,13 @@ struct FormerLogins {
 impl FormerLogins {
     fn poll(&mut self, portals: &Portals, now: Nanos) {
         self.logins.retain_mut(|login| {
-            let (outcome, former) = (login.poll(portals, now), login.former);
+            let outcome = login.poll(portals, now);
+            let former = &login.former;
             match outcome {
                 None | Some(Outcome::Ended) => {}
-                Some(Outcome::CutShort) if !login.is_last_try && former.until > Some(now) => self.again.push(former),
+                Some(Outcome::CutShort) if !login.is_last_try && former.until > Some(now) => {
+                    self.again.push(former.clone())
+                }
                 Some(Outcome::CutShort | Outcome::NotReached) => {
                     let portal = former.portal;
                     tracing::warn!(
@@ -108,6 +124,7 @@ impl FormerLogins {
                         "cannot reach the portal to end a previous session; waiting for that session to time out"
                     );
                     self.until = self.until.max(former.until.unwrap_or(now));
+                    self.unreached.push(former.clone());
                 }
             }
             outcome.is_none()
@@ -143,8 +160,9 @@ enum Outcome {
 
 impl FormerLogin {
     fn open(former: Former, endpoint: &Endpoint, epoll: &Epoll, now: Nanos) -> Result<Self, SessionEnd> {
-        let connection = Connection::open(Endpoint { portal: former.portal, ..endpoint.clone() }, now);
-        let connection = connection.map_err(|error| cannot_wait(&error))?;
+        let mut endpoint = Endpoint { portal: former.portal, ..endpoint.clone() };
+        endpoint.login.target = former.target.clone().or(endpoint.login.target);
+        let connection = Connection::open(endpoint, now).map_err(|error| cannot_wait(&error))?;
         epoll.add(&connection.fd(), ANY).map_err(|error| cannot_wait(&error))?;
         let connect_until = former.until.unwrap_or(now).clamp(now + CONNECTS_WITHIN, now + LONGEST_CONNECT);
         Ok(Self { former, connection, logged_in: false, is_last_try: false, connect_until })
@@ -156,7 +174,9 @@ impl FormerLogin {
         self.connection.poll(now, &mut events);
         if events.contains(&Event::LoggedIn) {
             self.logged_in = true;
-            portals.learn(self.former.portal, self.connection.engine().agreement());
+            if self.former.target.is_none() {
+                portals.learn(self.former.portal, self.connection.engine().agreement());
+            }
             self.connection.engine().log_out(now);
         }
         let late = self.give_up_at().is_some_and(|it| now >= it);

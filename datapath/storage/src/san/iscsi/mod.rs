@@ -34,5 +34,5 @@ mod tests;
 
 pub use connection::{Connection, Endpoint};
 pub use discovery::{DiscoveryError, FoundTarget, discover};
-pub use portals::Portals;
+pub use portals::{Portals, Ungated};
 pub use session::{IscsiSan, VhbaChap, initiator_name};

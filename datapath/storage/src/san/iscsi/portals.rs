@@ -4,6 +4,7 @@ use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;
 
 use twinrail_datapath::Nanos;
+use twinrail_proto::domain::Name;
 
 use super::login::Agreement;
 use super::probes::Probes;
@@ -31,16 +32,31 @@ pub(super) struct Place {
 }
 
 /// A portal where a former session of a vHBA may be.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Former {
     pub portal: SocketAddr,
+    /// Set if another director reaches the SAN under a target name of its own.
+    pub target: Option<String>,
+    /// When this director became the home, if the session may be a former home's.
+    pub takeover: Option<Nanos>,
     /// If it is not reached, the new session waits until then. None: an earlier login has ended what was there, or has waited for it.
     pub until: Option<Nanos>,
+}
+
+/// A director without a [lease gate](twinrail_datapath::LeaseGate). Only its process can stop its writes.
+#[derive(Clone, Debug)]
+pub struct Ungated {
+    pub director: Name,
+    pub portals: Vec<SocketAddr>,
+    /// When its process last answered.
+    pub answered_at: Option<Nanos>,
 }
 
 #[derive(Debug, Default)]
 struct Known {
     others: Vec<SocketAddr>,
+    other_targets: BTreeSet<(SocketAddr, String)>,
+    ungated: Vec<Ungated>,
     groups: BTreeMap<SocketAddr, u16>,
     /// When sessions ended there that nobody wanted to end.
     failed: BTreeMap<SocketAddr, Nanos>,
@@ -104,6 +120,21 @@ impl Portals {
     /// By which other directors log in.
     pub fn set_others(&self, others: Vec<SocketAddr>) {
         lock(&self.known).others = others;
+    }
+
+    /// The portals and targets of the directors that use another target name, as with one name for each controller.
+    pub fn set_other_targets(&self, targets: BTreeSet<(SocketAddr, String)>) {
+        lock(&self.known).other_targets = targets;
+    }
+
+    pub fn set_ungated(&self, ungated: Vec<Ungated>) {
+        lock(&self.known).ungated = ungated;
+    }
+
+    /// A director that may still send to this portal, although its lease has ended.
+    pub(super) fn late_writer(&self, former: &Former) -> Option<Name> {
+        let may_hang = |other: &&Ungated| other.portals.contains(&former.portal) && other.answered_at < former.takeover;
+        lock(&self.known).ungated.iter().find(may_hang).map(|other| other.director.clone())
     }
 
     /// What a login has told. Arrays with one group only may leave it out.
@@ -199,7 +230,11 @@ impl Portals {
         let apart: BTreeSet<&SocketAddr> = place.others.iter().chain(of_others).filter(is_apart).collect();
         let settled = |portal| last.filter(|it| it.portal == portal).map(|it| now.min(it.silent_since) + SETTLED_AFTER);
         let until = |portal| settled(portal).max(is_takeover.then_some(stopped));
-        apart.into_iter().map(|portal| Former { portal: *portal, until: until(*portal) }).collect()
+        let former =
+            |portal, target| Former { portal, target, takeover: is_takeover.then_some(since), until: until(portal) };
+        let other_targets = known.other_targets.iter().filter(|_| is_takeover);
+        let other_targets = other_targets.map(|(portal, target)| former(*portal, Some(target.clone())));
+        apart.into_iter().map(|portal| former(*portal, None)).chain(other_targets).collect()
     }
 }
 

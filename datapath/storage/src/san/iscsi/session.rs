@@ -3,7 +3,7 @@ use std::net::SocketAddr;
 use std::os::fd::BorrowedFd;
 use std::sync::{Arc, Mutex};
 
-use twinrail_datapath::Nanos;
+use twinrail_datapath::{LeaseGate, Nanos};
 use twinrail_datapath_sys::monotonic_ns;
 use twinrail_proto::domain::{Wwn, join_portals};
 
@@ -38,6 +38,7 @@ pub struct IscsiSan {
     /// What is known of the array: it answers a login only when every command of the session that it replaces is dead or
     /// finished. The standard lets an array do otherwise, and tgt does.
     pub login_fences: bool,
+    pub gate: Option<Arc<LeaseGate>>,
 }
 
 /// The credentials that vHBAs have for themselves. Clones share them, and a change applies to the next login.
@@ -89,6 +90,7 @@ impl IscsiSan {
             patience: Patience::default(),
             portals: Portals::default(),
             login_fences: false,
+            gate: None,
         }
     }
 }
@@ -119,7 +121,8 @@ impl San for IscsiSan {
         if !place.others.is_empty() {
             patience.busy = patience.busy.min(NOP_AFTER);
         }
-        let endpoint = Endpoint { portal, login, isid: identity.session.0, patience };
+        let gate = self.gate.clone().map(|gate| (gate, identity.wwpn));
+        let endpoint = Endpoint { portal, login, isid: identity.session.0, patience, gate };
         let former = self.portals.former_of(&place, since, now);
         let session: Box<dyn Session> = match former.is_empty() {
             true => Box::new(IscsiSession::open(endpoint, self.portals.clone(), now)?),

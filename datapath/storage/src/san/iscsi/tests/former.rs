@@ -5,6 +5,7 @@ use std::time::Duration;
 use super::World;
 use super::portal::Portal;
 use crate::san::Report;
+use crate::san::iscsi::Ungated;
 
 #[test]
 fn sessions_at_other_portal_groups_end_before_the_login() {
@@ -96,4 +97,33 @@ fn logins_that_are_cut_short_late_do_not_add_up() {
     assert_eq!(world.pass(10_000), []);
     world.portals[1..].iter_mut().for_each(Portal::close_all);
     assert_eq!(world.pass(200), [Report::LoggedIn]);
+}
+
+#[test]
+fn a_session_at_another_target_name_ends_too() {
+    let mut world = World::new(&[1, 1], 1);
+    world.san.portals.set_others(Vec::new());
+    world.san.portals.set_other_targets([(world.portals[1].address(), "iqn.b".to_owned())].into());
+    for _ in 0..2 {
+        world.take_over();
+        assert_eq!(world.log, ["b in", "b out", "a in"]);
+    }
+}
+
+#[test]
+fn a_former_home_without_a_lease_gate_must_answer_if_its_portal_does_not() {
+    let mut world = World::new(&[1, 2], 1);
+    let portals = vec![world.portals.pop().unwrap().address()];
+    let mut former = Ungated { director: "d2".parse().unwrap(), portals, answered_at: Some(world.now) };
+    world.san.portals.set_ungated(vec![former.clone()]);
+    world.pass(100);
+    world.since = world.now;
+    for _ in 0..2 {
+        world.begin_login();
+        let Report::Ended(end) = world.next_report() else { panic!("the login did not wait") };
+        assert!(end.to_string().contains("director d2 has no lease gate"), "{end}");
+    }
+    former.answered_at = Some(world.now);
+    world.san.portals.set_ungated(vec![former]);
+    assert!(world.log_in() < 200);
 }
