@@ -7,7 +7,8 @@ use prost_types::FieldMask;
 use tonic::Status;
 use twinrail_proto::domain::{AdapterId, AdapterKind, Name, NameError, Profile, ResourceKind, Revision, Vhba, Vnic};
 use twinrail_proto::grpc::convert::{
-    Path, Problems, adapter_name, parse_adapter, parse_etag, parse_name, parse_reference, write_vhba, write_vnic,
+    Path, Problems, adapter_name, parse_adapter, parse_etag, parse_name, parse_reference, resource_name, write_vhba,
+    write_vnic,
 };
 use twinrail_proto::grpc::v1;
 use twinrail_raft_store::state::{Operation, State, Versioned, VhbaSpec, VnicSpec};
@@ -282,6 +283,8 @@ impl Api {
             Ok(T::update(Address { if_match, ..address.clone() }, spec))
         };
         let head = update.head(head);
+        // All adapters of a profile share its etag.
+        let _turn = self.turns.take(resource_name(ResourceKind::Profile, &address.profile), &update, &head).await;
         loop {
             let (head, operation) = self.merge(&head, &update, present, read).await?;
             match self.change_adapter::<T>(&head, address.clone(), Intent::Apply(operation)).await {

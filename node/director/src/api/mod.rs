@@ -70,12 +70,13 @@ struct Api {
     cluster: Cluster,
     /// The revision of the newest change that was made through this director.
     last_change: Arc<AtomicU64>,
+    turns: Arc<update::Turns>,
 }
 
 /// Everything that the public port serves, and the handle by which the director tells its health.
 pub fn router(cluster: Cluster) -> (Routes, HealthReporter) {
     let (api, gate) = (
-        Api { cluster: cluster.clone(), last_change: Arc::default() },
+        Api { cluster: cluster.clone(), last_change: Arc::default(), turns: Arc::default() },
         axum::middleware::from_fn_with_state(cluster, gate::gate),
     );
     let (reporter, health) = health_reporter();

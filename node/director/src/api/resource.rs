@@ -15,7 +15,7 @@ use twinrail_proto::grpc::convert::{
     write_profile, write_qos_policy, write_san, write_server, write_template, write_user,
 };
 use twinrail_proto::grpc::v1;
-use twinrail_raft_store::state::{Applied, Operation, State, Versioned};
+use twinrail_raft_store::state::{Applied, Operation, State, Versioned, Vocabulary};
 
 use super::call::{ChangeHead, Head};
 use super::page::{Page, Pager};
@@ -293,6 +293,16 @@ impl Api {
         {
             head = head.requiring(roles);
         }
+        // Programs that adjust a policy's rates at a high frequency need not take turns.
+        if T::KIND == ResourceKind::QosPolicy
+            && self.cluster.local_state().level() >= Vocabulary::RELEASE_0_5
+            && let Some((message, if_match)) = update.without_description()
+            && let Operation::UpdateQosPolicy { policy, if_match } = read(message, if_match)?
+        {
+            let operation = Operation::UpdateQosRates { policy, if_match };
+            return self.change_resource::<T>(&head, name, Intent::Apply(operation)).await;
+        }
+        let _turn = self.turns.take(resource_name(T::KIND, &name), &update, &head).await;
         loop {
             let (head, operation) = self.merge(&head, &update, present, read).await?;
             match self.change_resource::<T>(&head, name.clone(), Intent::Apply(operation)).await {

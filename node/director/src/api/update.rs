@@ -1,10 +1,15 @@
 //! Partial updates: fields that the mask does not name come from the newest state.
 
+use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use prost::{Message, Name};
 use prost_types::FieldMask;
+use tokio::sync::{Mutex as AsyncMutex, OwnedMutexGuard};
+use tokio::time::timeout_at;
 use tonic::{Code, Status};
 use twinrail_proto::domain::Revision;
 use twinrail_proto::grpc::convert::Problems;
@@ -22,6 +27,8 @@ const APPLIED_WITHIN: Duration = Duration::from_millis(100);
 pub struct Update<M> {
     sent: M,
     scope: Scope,
+    /// See [`Scope::kept_fields`].
+    kept: Option<Vec<String>>,
     if_match: Option<Revision>,
     /// The same however often it comes, whatever the resource is by then.
     asked: u64,
@@ -40,7 +47,8 @@ impl<M: Message + Name + Default + Clone> Update<M> {
         let asked = digest(
             &[scope.asked(&sent).encode_to_vec(), mask.map(Message::encode_to_vec).unwrap_or_default()].concat(),
         );
-        Some(Self { sent, scope, if_match, asked, optimistic: AtomicBool::new(true) })
+        let kept = scope.kept_fields(&sent);
+        Some(Self { sent, scope, kept, if_match, asked, optimistic: AtomicBool::new(true) })
     }
 
     /// For a resource whose operation checks no etag, so that a stale base would go unnoticed.
@@ -50,10 +58,17 @@ impl<M: Message + Name + Default + Clone> Update<M> {
 
     /// The head under which it is made: what the client asked for does not depend on what the resource is just now.
     pub fn head(&self, head: &ChangeHead) -> ChangeHead {
-        match self.scope {
-            Scope::Whole => head.clone(),
-            Scope::Known | Scope::Named(_) => head.clone().asking(self.asked),
-        }
+        if self.is_complete() { head.clone() } else { head.clone().asking(self.asked) }
+    }
+
+    /// Whether the result does not depend on the resource as it is.
+    fn is_complete(&self) -> bool {
+        self.kept.as_ref().is_some_and(Vec::is_empty)
+    }
+
+    /// The message and its etag, if the description is all that it takes from the resource as it is.
+    pub fn without_description(&self) -> Option<(M, Option<Revision>)> {
+        (self.kept.as_deref()? == ["description"]).then(|| (self.sent.clone(), self.if_match))
     }
 
     /// A client that repeats an applied change has no fields left to name.
@@ -63,7 +78,33 @@ impl<M: Message + Name + Default + Clone> Update<M> {
 
     /// Whether a concurrent change came between the read and the update, and there is time to retry.
     pub fn try_again(&self, head: &ChangeHead, status: &Status) -> bool {
-        self.scope != Scope::Whole && self.if_match.is_none() && status.code() == Code::Aborted && head.in_time()
+        !self.is_complete() && self.if_match.is_none() && status.code() == Code::Aborted && head.in_time()
+    }
+}
+
+/// Partial updates of one resource take turns. If they ran together, all but one would be rejected and repeated, and each
+/// rejection takes a revision.
+#[derive(Default)]
+pub struct Turns(Mutex<BTreeMap<String, Weak<AsyncMutex<()>>>>);
+
+impl Turns {
+    /// A call whose deadline passes continues without a turn, and reports the timeout itself.
+    pub async fn take<M>(&self, resource: String, update: &Update<M>, head: &ChangeHead) -> Option<OwnedMutexGuard<()>>
+    where
+        M: Message + Name + Default + Clone,
+    {
+        if update.is_complete() {
+            return None;
+        }
+        timeout_at(head.head().deadline(), self.queue(resource).lock_owned()).await.ok()
+    }
+
+    fn queue(&self, resource: String) -> Arc<AsyncMutex<()>> {
+        let mut queues = self.0.lock();
+        queues.retain(|_, queue| queue.strong_count() > 0);
+        let queue = queues.get(&resource).and_then(Weak::upgrade).unwrap_or_default();
+        queues.insert(resource, Arc::downgrade(&queue));
+        queue
     }
 }
 
@@ -77,7 +118,7 @@ impl Api {
         present: impl Fn(&State) -> Result<(M, Revision), Status>,
         read: impl Fn(M, Option<Revision>) -> Result<Operation, Status>,
     ) -> Result<(ChangeHead, Operation), Status> {
-        if update.scope == Scope::Whole {
+        if update.is_complete() {
             return Ok((head.clone(), read(update.sent.clone(), update.if_match)?));
         }
         // The first attempt saves the quorum round of a read. If its base is stale, the leader rejects the etag.

@@ -84,7 +84,7 @@ impl Api {
 impl Cluster {
     /// What this director's API would report. It reads the state, so the caller must not hold it.
     pub(crate) fn survey(&self) -> Survey {
-        let api = Api { cluster: self.clone(), last_change: Default::default() };
+        let api = Api { cluster: self.clone(), last_change: Default::default(), turns: Default::default() };
         let status = self.status();
         let state = self.local_state();
         let cluster = write_cluster(&status, AdapterCounts::default(), &state, false);
