@@ -7,6 +7,8 @@ use crate::check;
 
 /// `WDIOC_SETTIMEOUT` in `linux/watchdog.h`.
 const SET_TIMEOUT: libc::Ioctl = libc::_IOWR::<libc::c_int>(b'W' as u32, 6);
+/// `WDIOC_GETSUPPORT`. A `struct watchdog_info` has two words, and then the identity.
+const GET_SUPPORT: libc::Ioctl = libc::_IOR::<[u8; 40]>(b'W' as u32, 0);
 
 /// A watchdog device. Opening it starts the timer, which keeps running if this is dropped or the process dies.
 #[derive(Debug)]
@@ -15,6 +17,14 @@ pub struct WatchdogDevice(File);
 impl WatchdogDevice {
     pub fn open(path: &Path) -> io::Result<Self> {
         OpenOptions::new().write(true).open(path).map(Self)
+    }
+
+    /// The name that the driver gives itself.
+    pub fn identity(&self) -> io::Result<String> {
+        let mut info = [0u8; 40];
+        // SAFETY: the request writes 40 bytes, and `info` outlives the call.
+        check(unsafe { libc::ioctl(self.0.as_raw_fd(), GET_SUPPORT, info.as_mut_ptr()) })?;
+        Ok(info[8..].iter().take_while(|byte| **byte != 0).map(|byte| char::from(*byte)).collect())
     }
 
     /// Restarts the timer with this timeout. Returns the timeout that the driver chose.

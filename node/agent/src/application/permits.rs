@@ -67,9 +67,9 @@ impl Entry {
     }
 }
 
-/// When the watchdog must reset the server. `None`: no service is running under a permit.
-pub fn reset_at(entries: &Entries) -> Option<Moment> {
-    entries.values().filter(|entry| entry.in_use).map(|entry| entry.permit().reset_at()).min()
+/// The permit that the watchdog must enforce. `None`: no service is running under a permit.
+pub fn first_to_end(entries: &Entries) -> Option<Permit> {
+    entries.values().filter(|entry| entry.in_use).map(Entry::permit).min_by_key(|permit| permit.reset_at())
 }
 
 impl Permits {

@@ -255,6 +255,7 @@ impl Readable for v1::Server {
         facts.extend((!self.applications.is_empty()).then(|| ("applications", self.applications.join(", "))));
         facts.extend((!self.key.is_empty()).then(|| ("key", self.key.clone())));
         facts.extend(rail_facts(self.bandwidth, self.rail_mbps));
+        facts.extend((!self.watchdog.is_empty()).then(|| ("watchdog", self.watchdog.clone())));
         facts.extend(confirmation_fact(self.confirmed_off));
         facts.extend(self.problems.iter().map(|it| ("problem", it.clone())));
         facts.extend(description_fact(&self.description));

@@ -23,6 +23,7 @@ impl Api {
             message.paths = server.rails.map(|_| self.cluster.server_paths(&server.name)).unwrap_or_default();
             message.bandwidth = Some(self.bandwidth(&Link::ServerRail(server.name.clone())));
             message.version = self.cluster.server_version(&server.name);
+            message.watchdog = self.cluster.core().agents.watchdog(&server.name);
             message.applications = self.cluster.server_applications(&server.name);
             message.confirmed_off = self.cluster.local_state().servers_off().contains_key(&server.name);
             message.problem_details = self.cluster.server_problems(&server);
