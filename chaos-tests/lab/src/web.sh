@@ -3,7 +3,7 @@
 # Each start appends the server's name to the page `starts` on that disk. The files `fail-start` and `fail-stop` in the
 # server's directory make that step fail, and `hold-start` and `hold-stop` delay it until they are removed.
 # With `fail-after-start`, the start fails and leaves httpd running. With `exit-after-start`, it succeeds, but its
-# only process exits after half a second.
+# only process exits after half a second. With `leave-worker`, it adds a process that the stop misses.
 set -eu
 server=${TWINRAIL_MOUNTS%/mnt/*}
 data=$TWINRAIL_MOUNTS/data
@@ -21,6 +21,9 @@ start)
     if [ -e "$server/exit-after-start" ]; then
         (sleep 0.5; echo "httpd gives up") &
         exit 0
+    fi
+    if [ -e "$server/leave-worker" ]; then
+        (trap '' TERM; exec flock "$server/worker" sleep 600) &
     fi
     basename "$server" >> "$data/starts"
     sync "$data/starts"

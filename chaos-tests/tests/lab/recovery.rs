@@ -16,12 +16,23 @@ pub const WITHIN: Duration = Duration::from_secs(30);
 const CHECKED: &str = "kill_after_s = 1\ncheck = { url = 'http://{address}/starts', interval_s = 1, timeout_s = 2 }";
 
 #[test]
-fn a_service_that_exits_is_not_running() -> Result<()> {
+fn a_service_that_exits_is_not_running_and_a_stop_leaves_no_process() -> Result<()> {
     for_sites_in(monitored(2), |lab, cli, array| {
         let site = Site::create(cli, array, "shop")?.format()?;
-        cli.run("profile deploy shop --server s1")?;
         std::fs::write(lab.run_dir().join("s2/exit-after-start"), "")?;
+        // Without supervision, the process may only have been a helper.
+        cli.run("profile deploy shop --server s2")?;
+        reports(cli, "REASON_SERVICE_UNMONITORED")?;
+        set_up_agent(lab, "s1", CHECKED, |_| ())?;
+        std::fs::write(lab.run_dir().join("s1/leave-worker"), "")?;
+        cli.run_all(["profile move shop --server s1", "profile update shop --on-failure restart"])?;
+        std::fs::remove_file(lab.run_dir().join("s1/leave-worker"))?;
+        let worker_has_ended =
+            || lab.script("s1", &format!("flock --nonblock {}/s1/worker true", lab.run_dir().display())).is_ok();
+        ensure!(!worker_has_ended(), "the worker did not start");
         cli.must_fail("profile move shop --server s2", "httpd gives up")?;
+        ensure!(worker_has_ended(), "a worker has outlived the stop");
+        cli.run("profile update shop --on-failure nothing")?;
         site.wait_for_starts(lab, &["s1", "s1"])?;
         signal(lab, "s1", "KILL")?;
         reports(cli, "has exited")?;

@@ -1,19 +1,65 @@
-//! The control group of a script's service. It finds every process that `start` left behind, however it detached.
+//! The control group of a service. It finds every process that `start` left behind, however it detached.
 
 use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use rustix::process::{Pid, Signal, kill_process};
+use serde::{Deserialize, Serialize};
+use tokio::time::{Instant, sleep};
 
 /// Where the unified hierarchy is mounted, alone or beside version 1.
 const ROOTS: [&str; 2] = ["/sys/fs/cgroup", "/sys/fs/cgroup/unified"];
 
+/// A stop script may return while its processes are still exiting.
+const EXITS_WITHIN: Duration = Duration::from_secs(3);
+const POLL_EVERY: Duration = Duration::from_millis(20);
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Cgroup(PathBuf);
 
 impl Cgroup {
     /// The group of this name below the agent's own. `None`: the machine has no cgroup v2.
     pub fn named(name: &str) -> Option<Self> {
-        let root = ROOTS.map(Path::new).into_iter().find(|root| root.join("cgroup.controllers").exists())?;
         let memberships = std::fs::read_to_string("/proc/self/cgroup").ok()?;
-        let own = memberships.lines().find_map(|line| line.strip_prefix("0::/"))?;
-        Some(Self(root.join(own).join(name)))
+        let own = memberships.lines().find_map(|line| line.strip_prefix("0::"))?;
+        Self::at(&format!("{own}/{name}"))
+    }
+
+    /// The group with this path in the hierarchy. It is never the root group.
+    pub fn at(path: &str) -> Option<Self> {
+        let root = ROOTS.map(Path::new).into_iter().find(|root| root.join("cgroup.controllers").exists())?;
+        Some(path.trim_start_matches('/')).filter(|path| !path.is_empty()).map(|path| Self(root.join(path)))
+    }
+
+    /// Ends the processes that a stop has left: with SIGTERM, and after `patience` with SIGKILL.
+    pub async fn drain(&self, patience: Duration) -> Result<(), String> {
+        if self.empties_within(EXITS_WITHIN).await {
+            return Ok(());
+        }
+        for signal in [Signal::TERM, Signal::KILL] {
+            let members = self.members();
+            tracing::warn!(cgroup = ?self.0, ?members, ?signal, "ending the processes that a service's stop has left");
+            if signal != Signal::KILL || !self.kill() {
+                members.into_iter().filter_map(Pid::from_raw).for_each(|pid| _ = kill_process(pid, signal));
+            }
+            if self.empties_within(patience.max(EXITS_WITHIN)).await {
+                return Ok(());
+            }
+        }
+        Err(format!("its processes {:?} have not exited after SIGKILL; they may be waiting for a disk", self.members()))
+    }
+
+    pub async fn empties_within(&self, duration: Duration) -> bool {
+        let deadline = Instant::now() + duration;
+        while self.has_processes() && Instant::now() < deadline {
+            sleep(POLL_EVERY).await;
+        }
+        !self.has_processes()
+    }
+
+    fn members(&self) -> Vec<i32> {
+        let members = std::fs::read_to_string(self.0.join("cgroup.procs")).unwrap_or_default();
+        members.lines().flat_map(str::parse).collect()
     }
 
     /// Creates the group, and returns the file to which a process writes its ID to join it.
@@ -29,8 +75,7 @@ impl Cgroup {
 
     /// A process that has exited and was reaped may populate its group for another moment. It does not count here.
     pub fn has_live_process(&self) -> bool {
-        let members = std::fs::read_to_string(self.0.join("cgroup.procs")).unwrap_or_default();
-        members.lines().any(|pid| Path::new("/proc").join(pid).exists())
+        self.members().iter().any(|pid| Path::new(&format!("/proc/{pid}")).exists())
     }
 
     /// Returns whether there were processes, and all of them got SIGKILL.

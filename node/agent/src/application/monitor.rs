@@ -21,6 +21,8 @@ use crate::system::System;
 const WHILE_STARTING: Duration = Duration::from_millis(250);
 /// The interval at which the processes are checked afterwards.
 const WHILE_RUNNING: Duration = Duration::from_secs(2);
+/// Without supervision, a script's processes that end this soon after its start are taken to be helpers.
+const HELPERS_END_WITHIN: Duration = Duration::from_secs(30);
 
 #[derive(Clone, Debug, PartialEq)]
 pub enum Health {
@@ -50,6 +52,8 @@ pub struct Subject {
     pub is_starting: bool,
     /// Its script has left processes behind, so their end is a failure.
     pub had_processes: bool,
+    /// The profile asks for a restart after a failure.
+    pub is_supervised: bool,
     /// Set if the service is the operating system of a diskless server.
     pub system: Option<System>,
 }
@@ -89,6 +93,15 @@ impl Subject {
             }
         }
         true
+    }
+
+    /// Whether the script's processes, which have ended, were only helpers of a service that runs elsewhere.
+    async fn had_only_helpers(&self) -> bool {
+        if self.service.config.check.is_some() {
+            return self.check().await.is_ok();
+        }
+        let age = self.start_time.and_then(|start| start.elapsed().ok());
+        !self.is_supervised && (self.is_starting || age.is_some_and(|age| age < HELPERS_END_WITHIN))
     }
 
     async fn check(&self) -> Result<(), Problem> {
@@ -176,11 +189,9 @@ impl Observer {
                 let is_another = self.invocation.get_or_insert_with(|| invocation.clone()) != invocation;
                 (is_another && self.subject.is_starting).then(|| "systemd had to restart it".to_owned())
             }
-            // The processes may only have been helpers of a service that runs elsewhere, as a passed check shows.
             Processes::None if self.subject.had_processes => {
-                let passes = self.subject.service.config.check.is_some() && self.subject.check().await.is_ok();
-                self.subject.had_processes = !passes;
-                (!passes).then(|| "none of its processes is left".to_owned())
+                self.subject.had_processes = !self.subject.had_only_helpers().await;
+                self.subject.had_processes.then(|| "none of its processes is left".to_owned())
             }
             Processes::None => None,
         }

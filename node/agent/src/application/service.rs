@@ -7,7 +7,7 @@ use std::time::{Duration, SystemTime};
 
 use serde::{Deserialize, Serialize};
 use tokio::process::Command;
-use tokio::time::{sleep, timeout, timeout_at};
+use tokio::time::{timeout, timeout_at};
 use twinrail_common::clock;
 use twinrail_common::config::ApplicationConfig;
 use twinrail_common::status::reason::problem;
@@ -17,13 +17,11 @@ use twinrail_proto::grpc::v1::{Problem, Reason};
 
 use super::cgroup::Cgroup;
 use super::command::{QUERY_TIMEOUT, run, tail};
-use super::systemctl::{Properties, control_unit, journal, kill_unit};
+use super::systemctl::{Properties, control_unit, journal, kill_unit, stop_unit};
 
 /// Joins the control group, and runs the script. The agent is exempt from the OOM killer, and a service must not
 /// inherit that.
 const WRAPPER: &str = r#"{ echo 0 > /proc/self/oom_score_adj; echo $$ > "$2"; } 2> /dev/null; exec "$0" "$1""#;
-/// The interval at which a stopping service's control group is checked.
-const POLL_EVERY: Duration = Duration::from_millis(20);
 /// The time that a script gets after its processes were killed. It is shorter than the watchdog's margin.
 const CLEANS_UP_WITHIN: Duration = Duration::from_millis(250);
 
@@ -49,6 +47,9 @@ pub struct Service {
     pub mount_directory: PathBuf,
     /// Without prefix lengths, separated by spaces.
     pub addresses: String,
+    /// A script's control group. The next agent, or `server leave`, may run in another group than the one above it.
+    #[serde(default)]
+    pub cgroup: Option<Cgroup>,
 }
 
 #[derive(Debug, PartialEq)]
@@ -67,43 +68,37 @@ impl Service {
         self.run(Action::Start, logs).await.map_err(|text| problem(Reason::ServiceFailed, text))
     }
 
+    /// Succeeds only when the control group is empty.
     pub async fn stop(&self, logs: &Path) -> Result<(), Problem> {
         self.run(Action::Stop, logs).await.map_err(|text| problem(Reason::StopFailed, text))?;
-        self.cgroup(logs).inspect(Cgroup::remove);
+        let Some(cgroup) = self.cgroup(logs) else { return Ok(()) };
+        let failed =
+            |cause| problem(Reason::StopFailed, format!("cannot stop service '{}': {cause}", self.config.name));
+        cgroup.drain(Duration::from_secs(self.config.kill_after_s)).await.map_err(failed)?;
+        cgroup.remove();
         Ok(())
     }
 
     /// Stops the service, and returns whether all its processes have ended by the deadline.
     pub async fn stop_by(&self, deadline: Moment, logs: &Path) -> bool {
-        let stopped = async {
-            self.stop(logs).await.inspect_err(|problem| tracing::warn!("{}", problem.text)).ok()?;
-            self.exited(logs).await;
-            Some(())
-        };
+        let stopped = async { self.stop(logs).await.inspect_err(|problem| tracing::warn!("{}", problem.text)).ok() };
         clock::now() < deadline && timeout_at(clock::deadline(deadline), stopped).await == Ok(Some(()))
     }
 
-    /// Stops a service that has failed, and kills it if the stop fails, outlasts `grace` or leaves processes behind.
+    /// Stops a service that has failed, and kills it if the stop fails or outlasts `grace`.
     pub async fn stop_failed(&self, grace: Duration, logs: &Path) -> Result<(), Problem> {
         let short = Duration::from_secs(self.config.kill_after_s);
-        let has_stopped = !grace.is_zero() && timeout(grace, self.stop(logs)).await == Ok(Ok(()));
-        if has_stopped && timeout(short, self.exited(logs)).await.is_ok() {
+        if !grace.is_zero() && timeout(grace, self.stop(logs)).await == Ok(Ok(())) {
             return Ok(());
         }
         tracing::warn!(profile = %self.profile, "killing a failed service that did not stop");
         self.kill(logs).await?;
         // The next start needs the ports and locks of the old processes, and the script's cleanup.
-        _ = timeout(short, self.exited(logs)).await;
+        if let Some(cgroup) = self.cgroup(logs) {
+            cgroup.empties_within(short).await;
+        }
         _ = timeout(short, self.stop(logs)).await;
         Ok(())
-    }
-
-    /// Returns when a script's control group is empty.
-    async fn exited(&self, logs: &Path) {
-        while self.script_has_processes(logs) {
-            sleep(POLL_EVERY).await;
-        }
-        self.cgroup(logs).inspect(Cgroup::remove);
     }
 
     /// Whether a script that has just returned left a process behind.
@@ -127,9 +122,11 @@ impl Service {
     }
 
     /// `logs` is named after the machine's ID, which keeps the groups of several agents apart.
-    fn cgroup(&self, logs: &Path) -> Option<Cgroup> {
+    pub fn cgroup(&self, logs: &Path) -> Option<Cgroup> {
         self.config.script.as_ref()?;
-        Cgroup::named(&format!("twinrail{}-{}", logs.file_name()?.display(), self.profile))
+        self.cgroup
+            .clone()
+            .or_else(|| Cgroup::named(&format!("twinrail{}-{}", logs.file_name()?.display(), self.profile)))
     }
 
     pub async fn processes(&self, logs: &Path) -> Result<Processes, Problem> {
@@ -190,6 +187,7 @@ impl Service {
         let timeout = if action == Action::Kill { QUERY_TIMEOUT } else { Duration::from_secs(self.config.timeout_s) };
         let done = match (self.config.unit_for(&self.profile), &self.config.script) {
             (Some(unit), _) if action == Action::Kill => kill_unit(&unit).await,
+            (Some(unit), _) if action == Action::Stop => stop_unit(&unit, &self.config).await,
             (Some(unit), _) => control_unit(verb, &unit, timeout).await,
             (None, Some(script)) => self.run_script(script, action, logs, timeout).await,
             (None, None) => unreachable!("the configuration was checked"),

@@ -3,7 +3,9 @@
 use std::time::{Duration, SystemTime};
 
 use tokio::process::Command;
+use twinrail_common::config::ApplicationConfig;
 
+use super::cgroup::Cgroup;
 use super::command::{QUERY_TIMEOUT, query, tool};
 
 /// Six lines of a journal must fit into the record of a move.
@@ -26,6 +28,16 @@ impl Properties {
     /// Empty if the unit lacks the property.
     pub fn get(&self, name: &str) -> &str {
         self.0.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix('=')).unwrap_or_default()
+    }
+}
+
+/// Also ends the processes that the unit's `KillMode` leaves in its control group.
+pub async fn stop_unit(unit: &str, config: &ApplicationConfig) -> Result<(), String> {
+    let properties = Properties::of(unit, "ControlGroup").await;
+    control_unit("stop", unit, Duration::from_secs(config.timeout_s)).await?;
+    match properties.ok().and_then(|properties| Cgroup::at(properties.get("ControlGroup"))) {
+        Some(cgroup) => cgroup.drain(Duration::from_secs(config.kill_after_s)).await,
+        None => Ok(()),
     }
 }
 

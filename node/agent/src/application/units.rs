@@ -14,7 +14,7 @@ use twinrail_proto::grpc::v1::{Problem, Reason};
 use super::Shared;
 use super::command::query;
 use super::setup::Setup;
-use super::systemctl::{Properties, control_unit};
+use super::systemctl::{Properties, stop_unit};
 
 const CHECK_EVERY: Duration = Duration::from_secs(10);
 
@@ -66,7 +66,7 @@ pub async fn stop_unmanaged(application: &ApplicationConfig, profile: &Name) -> 
         return Ok(());
     }
     tracing::warn!(%profile, unit, "stopping a unit that was running without its profile");
-    control_unit("stop", &unit, Duration::from_secs(application.timeout_s)).await.map_err(|cause| {
+    stop_unit(&unit, application).await.map_err(|cause| {
         problem(Reason::UnitUnmanaged, format!("cannot stop unit {unit}, which runs without its profile: {cause}"))
     })
 }

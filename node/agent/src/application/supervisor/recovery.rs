@@ -182,6 +182,9 @@ impl Supervisor {
         };
         match health {
             Health::Working { uid, warning } => {
+                if warning.as_ref().is_some_and(|warning| warning.reason() == Reason::ServiceUnmonitored) {
+                    self.setup.forget_processes();
+                }
                 self.note_working();
                 self.update(|progress| {
                     progress.findings.uid = uid;
