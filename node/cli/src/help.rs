@@ -83,6 +83,7 @@ const EXAMPLES: &[(&str, &str)] = &[
     ("profile start", "db-1"),
     ("profile restart", "db-1 --dry-run"),
     ("profile restart", "db-1"),
+    ("profile accept-volume", "db-1 data"),
     ("profile deploy", "web-1 --server s1"),
     ("profile undeploy", "web-1"),
     ("profile move", "web-1 --server s2 --dry-run"),

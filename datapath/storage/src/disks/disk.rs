@@ -3,6 +3,7 @@ use std::collections::VecDeque;
 use twinrail_datapath::Nanos;
 
 use super::passthrough::Passthrough;
+use super::status::Outage;
 use super::unit::Unit;
 use crate::commands::initiator::Timeouts;
 use crate::nbd::Request;
@@ -36,8 +37,11 @@ pub(super) struct Disk<T> {
     pub problem: String,
     /// The unit was seen to be the one that is remembered. Before that nothing is sent to it.
     pub confirmed: bool,
+    pub outage: Option<Outage>,
+    /// The session in which it was last confirmed. `None`: it is only remembered.
+    pub confirmed_in: Option<u64>,
     /// The target at which the unit was last confirmed ([`crate::san::San::array`]). None: unknown.
-    array: Option<u32>,
+    pub array: Option<u32>,
     /// Since when requests that were begun wait for that.
     doubted_since: Option<Nanos>,
     waiting: VecDeque<(Nanos, Request, T)>,
@@ -57,6 +61,8 @@ impl<T> Disk<T> {
             unit,
             problem,
             confirmed: false,
+            outage: None,
+            confirmed_in: None,
             array: None,
             doubted_since: None,
             waiting,
@@ -74,12 +80,15 @@ impl<T> Disk<T> {
         let same_serial = !unit.serial.is_empty() && unit.serial == self.unit.serial;
         let may_grow = unit.is_named_for_good() || same_target && same_serial;
         unit.identity == self.unit.identity
+            && (unit.fingerprint == self.unit.fingerprint || self.unit.fingerprint.is_empty())
             && (now.lun, now.block_length) == (was.lun, was.block_length)
             && (now.blocks == was.blocks || now.blocks > was.blocks && may_grow)
     }
 
-    pub fn confirm(&mut self, unit: Unit, array: Option<u32>) {
+    pub fn confirm(&mut self, unit: Unit, array: Option<u32>, session: u64) {
         self.array = array;
+        self.confirmed_in = Some(session);
+        self.outage = None;
         (self.confirmed, self.doubted_since, self.problem) = (true, None, String::new());
         self.translator.set_facts(unit.facts.clone());
         self.unit = unit;
@@ -88,6 +97,15 @@ impl<T> Disk<T> {
     /// The unit may be another one now.
     pub fn doubt(&mut self, now: Nanos) {
         (self.confirmed, self.doubted_since) = (false, self.doubted_since.or(Some(now)));
+    }
+
+    /// Holds all requests until the disk is confirmed again.
+    pub fn suspend(&mut self, outage: Outage, problem: String, now: Nanos) {
+        if self.outage.replace(outage) != Some(outage) {
+            tracing::warn!(lun = %self.unit.facts.lun, problem, "holding the I/O of a disk");
+        }
+        self.problem = problem;
+        self.doubt(now);
     }
 
     pub fn submit(&mut self, request: Request, token: T, now: Nanos) {
@@ -121,20 +139,21 @@ impl<T> Disk<T> {
     /// Ends requests that were begun, if nobody has seen for too long whether the unit is still the same.
     pub fn give_up(&mut self, away: &Away, now: Nanos) {
         if self.gives_up_at(away).is_some_and(|it| now >= it) {
-            self.doubted_since = None;
             self.translator.fail_all();
         }
     }
 
     pub fn gives_up_at(&self, away: &Away) -> Option<Nanos> {
-        Some(self.doubted_since?.saturating_add(away.timeouts.longest()))
+        let since = self.doubted_since.filter(|_| !self.translator.is_idle())?;
+        away.deadline().or(Some(since.saturating_add(away.timeouts.longest())))
     }
 
     /// When the oldest waiting request fails. Without a home all requests share one deadline, so that a program does not
     /// wait for the whole timeout again with each request.
     pub fn expiry(&self, away: &Away) -> Option<Nanos> {
         let (came, _, _) = self.waiting.front()?;
-        away.deadline().or_else(|| (!self.confirmed).then(|| came.saturating_add(away.timeouts.longest())))
+        let since = self.doubted_since.filter(|_| self.outage.is_some()).unwrap_or(*came);
+        away.deadline().or_else(|| (!self.confirmed).then(|| since.saturating_add(away.timeouts.longest())))
     }
 
     /// When the unsent commands of requests that have begun fail.
@@ -165,14 +184,20 @@ mod tests {
             unmap: None,
             write_same: None,
         };
-        Unit { facts, identity: "naa.3000000100000001".into(), serial: serial.into(), product: "IET".into() }
+        Unit {
+            facts,
+            identity: "naa.3000000100000001".into(),
+            serial: serial.into(),
+            fingerprint: serial.into(),
+            product: "IET".into(),
+        }
     }
 
     #[test]
     fn a_larger_unit_with_a_local_name_is_the_same_disk_only_at_the_same_target_with_the_same_serial() {
         let confirmed = |serial, array| {
             let mut disk = Disk::<()>::new(1, unit(64, serial), Patience::default());
-            disk.confirm(unit(64, serial), array);
+            disk.confirm(unit(64, serial), array, 1);
             disk
         };
         let disk = confirmed("11", Some(1));
@@ -180,6 +205,7 @@ mod tests {
         assert!(disk.is(&unit(64, "11"), Some(2)), "the same size at another target");
         assert!(!disk.is(&unit(128, "11"), Some(2)), "another target");
         assert!(!disk.is(&unit(128, "12"), Some(1)), "another serial number");
+        assert!(!disk.is(&unit(64, "12"), Some(1)), "the same size with another serial number");
         assert!(!disk.is(&unit(32, "11"), Some(1)), "smaller");
         assert!(!confirmed("", Some(1)).is(&unit(128, ""), Some(1)), "no serial number");
         assert!(!confirmed("11", None).is(&unit(128, "11"), None), "the director does not report its target");

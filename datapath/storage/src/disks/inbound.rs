@@ -32,6 +32,7 @@ pub(super) enum Order {
     Directors(BTreeMap<DirectorId, RailAddresses>),
     Own(RailAddresses, DataPorts),
     Mask(BTreeSet<u16>),
+    Kept(BTreeSet<u16>),
     Class(QosClass),
     Prepared(bool),
     Timeouts(Timeouts),

@@ -10,10 +10,11 @@
 //! * **I/O waits, whatever happens to directors**, and resumes when one carries the vHBA. Once no home has been attached
 //!   for the timeout ([`Timeouts`](crate::commands::initiator::Timeouts)), all requests fail, and new ones fail at once
 //!   until a home is attached again.
-//! * **Nothing goes to an unverified unit.** A disk remembered from before a restart accepts requests at once, and
-//!   holds them until its unit describes itself as it did before.
+//! * **Nothing goes to an unverified unit.** In each new session, and after a unit attention that may mean another
+//!   volume, a disk holds its requests until its unit describes itself as it did before.
 //! * **A disk never changes identity under its clients.** Another unit at the same LUN is a new generation, and
 //!   requests for the former one fail. A unit that grows stays the same disk.
+//! * **A kept disk waits for its volume** ([`Vhba::set_kept`]), however long the LUN is missing or another volume.
 //! * **The thread is woken only when it sleeps**; it then handles all waiting work in one batch.
 
 mod clients;
@@ -32,6 +33,6 @@ mod vhba;
 
 pub use passthrough::{Completion, ScsiDevice};
 pub use prepared::Requested;
-pub use status::{Counts, DiskState, Path};
+pub use status::{Counts, DiskState, Outage, Path};
 pub use unit::{Unit, is_worldwide};
 pub use vhba::{Changed, Vhba, VhbaConfig};

@@ -11,10 +11,20 @@ pub struct DiskState {
     pub generation: u64,
     /// None: there is nothing to serve.
     pub unit: Option<Unit>,
-    /// It was seen since this process began, and is not merely remembered.
+    /// The current session has shown that the LUN is this unit.
     pub confirmed: bool,
     /// What is wrong with it. Empty: nothing.
     pub problem: String,
+    pub outage: Option<Outage>,
+}
+
+/// Why a disk's requests wait, although a director serves its vHBA.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Outage {
+    Missing,
+    OtherVolume,
+    /// The LUN is listed, but does not say which volume it is.
+    Unidentified,
 }
 
 /// By which way the vHBA's commands go.
@@ -48,6 +58,6 @@ pub struct Counts {
 
 impl DiskState {
     pub(super) fn absent(problem: String) -> Self {
-        Self { generation: 0, unit: None, confirmed: false, problem }
+        Self { generation: 0, unit: None, confirmed: false, problem, outage: None }
     }
 }

@@ -1,5 +1,7 @@
 //! The identity and properties of one logical unit, and the queries that read them.
 
+use std::collections::BTreeSet;
+
 use super::limits;
 use crate::scsi::designators::{Designator, IDENTIFICATION, designators};
 use crate::scsi::{Cdb, Command, Lun, Response, SenseKey, Status};
@@ -13,6 +15,9 @@ pub struct Unit {
     pub identity: String,
     /// The unit serial number (page 80h), in hexadecimal. Empty: the unit reports none.
     pub serial: String,
+    /// A checksum of all its designators and its serial number. It tells volumes with the same local name apart, as
+    /// tgt's are. Empty if the name is enough, or the unit is only remembered.
+    pub fingerprint: String,
     /// Vendor and product, for people.
     pub product: String,
 }
@@ -50,6 +55,7 @@ pub(super) struct Inquiry {
     question: Question,
     attempts: u32,
     identity: String,
+    designators: BTreeSet<String>,
     serial: String,
     product: String,
     probe: Probe,
@@ -104,6 +110,7 @@ impl Inquiry {
             question: Question::Standard,
             attempts: 0,
             identity,
+            designators: BTreeSet::new(),
             serial,
             product,
             probe: Probe::new(lun),
@@ -135,6 +142,9 @@ impl Inquiry {
                 Ok(Some(learned)) => Ok(learned),
                 Ok(None) => {
                     self.identity = identity(&response.data_in);
+                    let names =
+                        designators(&response.data_in).filter(|name| name.of_the_unit && matches!(name.kind, 1..=3));
+                    self.designators = names.map(|name| hex(name.bytes)).collect();
                     self.go_on(Question::Serial)
                 }
                 // A unit may do without: then size and blocks alone tell it from another. One that is only unwell would look like another disk.
@@ -147,8 +157,9 @@ impl Inquiry {
                     self.serial = serial(&response.data_in);
                     self.go_on(Question::Probe)
                 }
-                // The page is optional, and is needed only to recognize a unit that has grown.
-                Err(_) => self.go_on(Question::Probe),
+                // The page is optional, and only a unit with a local name needs it.
+                Err(_) if !is_unwell(response) || is_worldwide(&self.identity) => self.go_on(Question::Probe),
+                Err(error) => Err(error),
             },
         }
     }
@@ -168,9 +179,18 @@ impl Inquiry {
             Probed::Wait => Learned::Wait,
             Probed::Known(facts) => {
                 let (identity, serial, product) = (self.identity.clone(), self.serial.clone(), self.product.clone());
-                Learned::Known(Unit { facts, identity, serial, product })
+                Learned::Known(Unit { facts, identity, serial, fingerprint: self.fingerprint(), product })
             }
         })
+    }
+
+    /// The cluster stores fingerprints, so their form must not change.
+    fn fingerprint(&self) -> String {
+        if is_worldwide(&self.identity) {
+            return String::new();
+        }
+        let names: Vec<&str> = self.designators.iter().chain([&self.serial]).map(String::as_str).collect();
+        format!("{:08x}", crc32fast::hash(names.join(" ").as_bytes()))
     }
 
     /// None: it was answered.

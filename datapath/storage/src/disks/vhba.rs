@@ -102,6 +102,11 @@ impl Vhba {
         self.shared.inbound.put(Order::Mask(mask));
     }
 
+    /// Sets the LUNs whose disks are neither removed nor replaced, because file systems depend on them.
+    pub fn set_kept(&self, luns: BTreeSet<u16>) {
+        self.shared.inbound.put(Order::Kept(luns));
+    }
+
     /// Asks the SAN anew which LUNs it shows, as soon as a home is attached.
     pub fn rescan(&self) {
         self.shared.inbound.put(Order::Rescan);

@@ -49,6 +49,8 @@ pub(super) struct Piece {
     pub purpose: Purpose,
     /// How often the unit has said "again".
     pub attempts: u32,
+    /// See [`Translator::returned`](super::Translator::returned).
+    pub returns: u32,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -139,7 +141,7 @@ impl<T> Job<T> {
         };
         self.next += u64::from(blocks);
         self.pieces += 1;
-        Some(Piece { job: id, command, purpose, attempts: 0 })
+        Some(Piece { job: id, command, purpose, attempts: 0, returns: 0 })
     }
 
     fn bytes_before(&self, lba: u64, facts: &UnitFacts) -> usize {
@@ -198,7 +200,7 @@ impl Piece {
         let short = facts.short_synchronize;
         let cdb = if short { Cdb::synchronize_cache_10() } else { Cdb::synchronize_cache_16() };
         let command = Command::without_data(facts.lun, cdb);
-        Self { job, command, purpose: Purpose::Synchronize { short }, attempts: 0 }
+        Self { job, command, purpose: Purpose::Synchronize { short }, attempts: 0, returns: 0 }
     }
 }
 

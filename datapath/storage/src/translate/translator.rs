@@ -31,6 +31,9 @@ impl Default for Patience {
 const PAUSE: Duration = Duration::from_millis(5);
 const LONGEST_PAUSE: Duration = Duration::from_secs(1);
 
+/// A command that comes back this often fails. This is above the limit on replays, and ends a loop with a faulty array.
+const MAX_RETURNS: u32 = 100;
+
 /// Names a command on its way to the unit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct CommandTag(pub u64);
@@ -149,6 +152,15 @@ impl<T> Translator<T> {
         if let Some(piece) = self.sent.remove(&tag) {
             self.ready.push_front(piece);
         }
+    }
+
+    /// The command came back because its session ended or its LUN was missing. It is sent again, in its turn.
+    pub fn returned(&mut self, tag: CommandTag) {
+        let Some(piece) = self.sent.remove(&tag) else { return };
+        if piece.returns >= MAX_RETURNS {
+            return self.end(&piece, Some(Errno::Io));
+        }
+        self.ready.push_back(Piece { returns: piece.returns + 1, ..piece });
     }
 
     /// Nobody will ever know what became of the command: its request fails. So do those that wait for it, which

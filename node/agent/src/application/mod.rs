@@ -36,10 +36,11 @@ mod supervisor;
 mod survey;
 mod systemctl;
 mod units;
+mod volumes;
 mod watchdog;
 mod writers;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -51,8 +52,8 @@ use twinrail_common::clock;
 use twinrail_common::config::{ApplicationConfig, ServerConfig};
 use twinrail_common::status::reason::problem;
 use twinrail_failover::spares::Defined;
-use twinrail_proto::domain::Name;
-use twinrail_proto::grpc::convert::{write_address_claims, write_disk_claims};
+use twinrail_proto::domain::{AdapterId, Name};
+use twinrail_proto::grpc::convert::{write_address_claims, write_disk_claims, write_volumes};
 use twinrail_proto::grpc::internal::v1::{ApplicationReport, DefinedApplication};
 use twinrail_proto::grpc::v1::{ApplicationState, ApplicationStatus, Problem, Reason};
 
@@ -102,6 +103,8 @@ pub struct Shared {
     /// The profile that uses each exclusive application.
     users: Mutex<BTreeMap<Name, Name>>,
     pub permits: Permits,
+    /// The driver of the watchdog. Empty if there is none.
+    pub watchdog: Mutex<String>,
     shutdown: watch::Sender<Shutdown>,
     /// The problems that are reported for the server, by their source.
     problems: Mutex<BTreeMap<String, Vec<Problem>>>,
@@ -120,6 +123,7 @@ impl Applications {
             mount_dir: config.mount_dir.clone(),
             permits: Permits::load(&records, &inherited, clock::now()),
             records,
+            watchdog: Mutex::default(),
             rails: Mutex::default(),
             users: Mutex::default(),
             shutdown: watch::Sender::default(),
@@ -163,6 +167,10 @@ impl Applications {
     /// The timeout of vHBAs with mounts. `None`: the ordinary ones apply, so that an outage does not block a shutdown.
     pub fn mount_timeout_s(&self) -> Option<u64> {
         (!self.is_shutting_down()).then_some(self.mount_timeout_s)
+    }
+
+    pub fn kept_luns(&self, profile: &Name, adapter: AdapterId) -> BTreeSet<u16> {
+        self.plans.get(profile).map(|assigned| volumes::kept_luns(assigned, adapter)).unwrap_or_default()
     }
 
     pub fn assign(&mut self, plans: Plans, rails: Vec<IpAddr>) {
@@ -262,6 +270,7 @@ impl Applications {
                 revision: assigned.revision,
                 disks: progress.disks.as_ref().map(write_disk_claims),
                 addresses: progress.addresses.as_ref().map(write_address_claims),
+                new_volumes: Some(write_volumes(&findings.new_volumes)),
                 status: Some(ApplicationStatus {
                     state: progress.state().into(),
                     steps: progress.steps,
@@ -394,7 +403,7 @@ pub async fn stop_applications(config: &ServerConfig) -> Result<Vec<String>, Age
             permits.end_use(&profile);
         }
         if let Some(path) =
-            config.watchdog.as_ref().filter(|_| permits::reset_at(&permits.entries().borrow()).is_none())
+            config.watchdog.as_ref().filter(|_| permits::first_to_end(&permits.entries().borrow()).is_none())
         {
             watchdog::disarm(path).unwrap_or_else(|error| tracing::warn!(%error, "cannot stop the watchdog"));
         }

@@ -39,12 +39,22 @@ pub struct Mounted {
     /// The disk's name in claims. Empty in the records of release 0.3.
     #[serde(default)]
     pub cluster_name: String,
+    /// See [`Node::fingerprint`].
+    #[serde(default)]
+    pub fingerprint: String,
 }
 
 impl Mounted {
     /// Reads the disk, and describes its mount on `path`.
     pub async fn examine(disk: Disk, node: &Node, path: PathBuf) -> Result<Self, Problem> {
-        let mounted = Self { disk, node: node.path.clone(), path, kind: String::new(), cluster_name: String::new() };
+        let mounted = Self {
+            disk,
+            node: node.path.clone(),
+            path,
+            kind: String::new(),
+            cluster_name: String::new(),
+            fingerprint: node.fingerprint.clone(),
+        };
         let disk = &mounted.disk;
         let device = mounted.device();
         if !device.exists() {
@@ -216,7 +226,7 @@ fn options(kind: &str, disk: &Disk) -> String {
 
 /// The name of a disk throughout the cluster. Software targets such as tgt number their LUNs alike on every host, so
 /// the file system's UUID is added to a designator that is not worldwide unique.
-fn cluster_name(identity: &str, uuid: &str) -> String {
+pub fn cluster_name(identity: &str, uuid: &str) -> String {
     let name = if is_worldwide(identity) { identity.to_owned() } else { format!("{identity}/{uuid}") };
     name.replace(|character: char| !character.is_ascii_graphic(), "?")
 }

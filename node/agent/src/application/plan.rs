@@ -5,8 +5,10 @@ use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
 use twinrail_common::status::reason::problem;
-use twinrail_proto::domain::{Claims, HostAddress, IpRoute, MountOption, Name};
-use twinrail_proto::grpc::convert::read_address_claims;
+use twinrail_proto::domain::{
+    AdapterId, Claims, HostAddress, IpRoute, MountOption, MountSource, Name, ROOT_MOUNT, Volume,
+};
+use twinrail_proto::grpc::convert::{read_address_claims, read_volumes};
 use twinrail_proto::grpc::internal::v1 as wire;
 use twinrail_proto::grpc::v1::{Problem, Reason};
 
@@ -52,6 +54,8 @@ pub struct Granted {
     pub claims: Claims,
     /// The refused disks, each with a description of its writer.
     pub writers: BTreeMap<String, String>,
+    /// `None`: the cluster does not record volumes yet.
+    pub volumes: Option<Vec<Volume>>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -90,6 +94,8 @@ pub struct Node {
     pub path: PathBuf,
     /// The LUN's designator. Empty if it has none.
     pub identity: String,
+    /// See [`Unit::fingerprint`](twinrail_storage::disks::Unit::fingerprint).
+    pub fingerprint: String,
 }
 
 impl Assigned {
@@ -106,14 +112,20 @@ impl Assigned {
     }
 }
 
+impl Disk {
+    pub fn source(&self) -> MountSource {
+        MountSource { adapter: AdapterId(self.adapter), lun: self.lun, partition: self.partition }
+    }
+}
+
 impl Granted {
-    fn read(wire::AssignedClaims { disks, addresses, writers }: &wire::AssignedClaims) -> Self {
+    fn read(wire::AssignedClaims { disks, addresses, writers, volumes }: &wire::AssignedClaims) -> Self {
         let claims = Claims {
             disks: disks.iter().flat_map(|disks| disks.names.clone()).collect(),
             addresses: addresses.as_ref().map(read_address_claims).unwrap_or_default(),
             uid: None,
         };
-        Self { claims, writers: writers.clone() }
+        Self { claims, writers: writers.clone(), volumes: volumes.as_ref().map(read_volumes) }
     }
 }
 
@@ -147,7 +159,7 @@ impl Plan {
     /// Makes the boot LUN a mount, so that it is awaited, claimed and observed like any other disk.
     pub fn add_root(&mut self, adapter: u32, lun: u32) {
         let root = Disk { adapter, lun, partition: 0, read_only: false, options: BTreeSet::new(), is_root: true };
-        self.mounts.entry(Name::new("root").expect("it is a name")).or_insert(root);
+        self.mounts.entry(Name::new(ROOT_MOUNT).expect("it is a name")).or_insert(root);
     }
 
     /// Whether checks and repairs are suspended. In a live move, the guest leaves this server before its profile does.
@@ -177,7 +189,11 @@ impl Plan {
                 Some(lun) => {
                     nodes.insert(
                         name.clone(),
-                        Node { path: PathBuf::from(&lun.device), identity: lun.identity.clone() },
+                        Node {
+                            path: PathBuf::from(&lun.device),
+                            identity: lun.identity.clone(),
+                            fingerprint: lun.fingerprint.clone(),
+                        },
                     );
                     continue;
                 }

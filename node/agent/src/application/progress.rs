@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 use twinrail_failover::recovery::Condition;
-use twinrail_proto::domain::AdapterId;
+use twinrail_proto::domain::{AdapterId, Volume};
 use twinrail_proto::grpc::v1::{ApplicationState, ApplicationStep, Problem, StepState};
 
 use super::plan::Plan;
@@ -40,6 +40,8 @@ pub struct Findings {
     pub warning: Option<Problem>,
     /// The user of the working service.
     pub uid: Option<u32>,
+    /// The volumes that the cluster has not recorded yet.
+    pub new_volumes: Vec<Volume>,
 }
 
 impl Progress {

@@ -18,11 +18,11 @@ use twinrail_proto::domain::Name;
 use twinrail_proto::grpc::v1::{Problem, Reason};
 
 use super::address_keeper::AddressKeeper;
-use super::addresses;
 use super::monitor::Subject;
 use super::mounts::Mounted;
-use super::plan::{Devices, Nic, Plan};
+use super::plan::{Devices, Nic, Node, Plan};
 use super::service::Service;
+use super::{addresses, volumes};
 use crate::system::System;
 use crate::vhba::users_of;
 
@@ -148,8 +148,16 @@ impl Setup {
             start_time: self.start_time,
             is_starting: self.history.is_starting,
             had_processes: self.had_processes,
+            is_supervised: plan.restart_limit.is_some(),
             system: system.cloned(),
         })
+    }
+
+    /// Notes that the processes which the script left were only helpers.
+    pub fn forget_processes(&mut self) {
+        if std::mem::take(&mut self.had_processes) {
+            self.save_or_warn();
+        }
     }
 
     /// The block devices of the mounts.
@@ -259,10 +267,11 @@ impl Setup {
         Ok(())
     }
 
-    pub async fn start(&mut self, service: Service) -> Result<(), Problem> {
+    pub async fn start(&mut self, mut service: Service) -> Result<(), Problem> {
         if std::mem::take(&mut self.was_killed) {
             _ = self.stop().await;
         }
+        service.cgroup = service.cgroup(self.directory());
         self.had_processes &= self.service.is_some();
         self.start_time = Some(SystemTime::now());
         self.service = Some(service.clone());
@@ -394,5 +403,6 @@ async fn configure_nic(before: Option<&Nic>, nic: &Nic) -> Result<i32, String> {
 
 /// A LUN whose device is not reported just now is taken to be the same. Another device means that the mount is dead.
 fn is_current((name, mounted): (&Name, &Mounted), plan: &Plan, devices: &Devices) -> bool {
-    plan.mounts.get(name) == Some(&mounted.disk) && devices.nodes.get(name).is_none_or(|it| it.path == mounted.node)
+    let is_same = |node: &Node| node.path == mounted.node && volumes::is_on(mounted, node);
+    plan.mounts.get(name) == Some(&mounted.disk) && devices.nodes.get(name).is_none_or(is_same)
 }

@@ -1,6 +1,6 @@
 //! The agent's order to the device daemon, and its wire format.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use twinrail_datapath::auth::{Cipher, Demands, Policy, RailKey, RailKeys};
 use twinrail_datapath::{AdapterQos, QosClass};
@@ -34,6 +34,8 @@ pub struct Wanted {
     pub source_luns: Option<BTreeMap<u32, String>>,
     /// See [`Way::timeout_s`].
     pub timeout_s: Option<u64>,
+    /// See [`Way::kept_luns`].
+    pub kept_luns: BTreeSet<u16>,
 }
 
 impl Order {
@@ -44,28 +46,28 @@ impl Order {
             rail_b: rails.b.to_string(),
             id: id.0,
         });
-        let vhbas =
-            self.vhbas.into_iter().map(|(adapter, Wanted { assigned, home, up, class, source_luns, timeout_s })| {
-                holder_order::Vhba {
-                    adapter: adapter.0,
-                    profile: assigned.profile.to_string(),
-                    name: assigned.name.to_string(),
-                    lun_mask: assigned.mask.into_iter().map(u32::from).collect(),
-                    home: home.map(|it| it.director.0),
-                    epoch: home.map_or(0, |it| it.epoch.0),
-                    rail_a_up: up[0],
-                    rail_b_up: up[1],
-                    bound_since: assigned.bound_since,
-                    mounted: assigned.mounted,
-                    socket_priority: class.priority,
-                    max_mbps: class.policy.max_mbps,
-                    burst_kib: class.policy.burst_kib,
-                    vm_user: assigned.vm_user,
-                    prepared: source_luns.is_some(),
-                    source_luns: source_luns.unwrap_or_default(),
-                    timeout_s,
-                }
-            });
+        let vhbas = self.vhbas.into_iter().map(
+            |(adapter, Wanted { assigned, home, up, class, source_luns, timeout_s, kept_luns })| holder_order::Vhba {
+                adapter: adapter.0,
+                profile: assigned.profile.to_string(),
+                name: assigned.name.to_string(),
+                lun_mask: assigned.mask.into_iter().map(u32::from).collect(),
+                home: home.map(|it| it.director.0),
+                epoch: home.map_or(0, |it| it.epoch.0),
+                rail_a_up: up[0],
+                rail_b_up: up[1],
+                bound_since: assigned.bound_since,
+                mounted: assigned.mounted,
+                socket_priority: class.priority,
+                max_mbps: class.policy.max_mbps,
+                burst_kib: class.policy.burst_kib,
+                vm_user: assigned.vm_user,
+                prepared: source_luns.is_some(),
+                source_luns: source_luns.unwrap_or_default(),
+                timeout_s,
+                kept_luns: kept_luns.into_iter().map(u32::from).collect(),
+            },
+        );
         let bytes = |key: Option<RailKey>| key.map(|key| key.0.to_vec()).unwrap_or_default();
         HolderOrder {
             number,
@@ -127,6 +129,7 @@ impl Order {
                 prepared,
                 source_luns,
                 timeout_s,
+                kept_luns,
             } = vhba;
             let assigned = Assigned {
                 profile: Name::new(profile)?,
@@ -148,6 +151,7 @@ impl Order {
                     class,
                     source_luns: prepared.then_some(source_luns),
                     timeout_s,
+                    kept_luns: mask(kept_luns)?,
                 },
             );
         }
@@ -165,6 +169,7 @@ impl Wanted {
             class: self.class,
             source_luns: self.source_luns.clone(),
             timeout_s: self.timeout_s,
+            kept_luns: self.kept_luns.clone(),
         }
     }
 }
@@ -186,6 +191,7 @@ mod tests {
             class: QosClass::default(),
             source_luns: None,
             timeout_s: None,
+            kept_luns: [1].into(),
         };
         assert_eq!(wanted.way(Some(Way { home: home(1), up: [true; 2], ..Way::default() })).up, [true, false]);
         assert_eq!(wanted.way(Some(Way { home: home(2), up: [true; 2], ..Way::default() })).up, [false; 2]);

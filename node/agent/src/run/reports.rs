@@ -65,6 +65,7 @@ impl Runner {
             problems,
             applications: self.applications.reports(),
             defined: self.applications.defined(),
+            watchdog: self.applications.shared.watchdog.lock().clone(),
             own_devices: self.own_devices.clone(),
             ca_progress: self.keys.ca_progress().filter(|_| self.daemon.has_followed_orders()),
             rail_mbps: self.rail_speeds.slower(),

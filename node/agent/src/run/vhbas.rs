@@ -34,6 +34,7 @@ impl Runner {
             self.up.contains(&it) && !self.path_table.borrow().is_avoided(&Machine::Director(it.0), it.1)
         };
         let up = Rail::ALL.map(|rail| path(rail).map(is_usable));
+        let kept_luns = self.applications.kept_luns(&assigned.profile, id);
         let timeout_s = self.applications.mount_timeout_s().filter(|_| assigned.mounted);
         Wanted {
             assigned,
@@ -42,6 +43,7 @@ impl Runner {
             class: self.datapath.qos_class(id),
             source_luns: self.arrivals.source_luns(id),
             timeout_s,
+            kept_luns,
         }
     }
 

@@ -102,6 +102,8 @@ pub struct Lun {
     pub device: String,
     /// The designator, such as `naa.6001405…`. Empty if the LUN has none.
     pub identity: String,
+    #[serde(skip)]
+    pub fingerprint: String,
 }
 
 impl Status {
@@ -155,6 +157,7 @@ impl Facts<'_> {
                     export: it.export.clone(),
                     device: it.device.clone(),
                     identity: it.identity.clone(),
+                    fingerprint: it.fingerprint.clone(),
                 })
                 .collect(),
             mac: held.mac.iter().map(|it| format!("{it:02x}")).collect::<Vec<_>>().join(":"),

@@ -24,8 +24,10 @@ pub struct Exports {
 /// Who may connect.
 pub struct Access {
     pub mode: u32,
-    pub admits: Arc<dyn Fn(&UnixStream) -> bool + Send + Sync>,
+    pub admits: Arc<Admits>,
 }
+
+type Admits = dyn Fn(&UnixStream, &Unit) -> bool + Send + Sync;
 
 struct Export {
     generation: u64,
@@ -105,8 +107,10 @@ fn open(lun: u16, generation: u64, unit: &Unit, vhba: &Vhba, folder: &Path, acce
     let shown = shown(lun, unit);
     let offer = Offer { export: shown.clone(), device: vhba.disk(lun, generation) };
     let admits = Arc::clone(&access.admits);
+    let unit = unit.clone();
     let config = ServerConfig { path, mode: access.mode, owner: None, clients: CLIENTS };
-    let server = Server::start_for(&config, vec![offer], move |it| admits(it)).map_err(|it| error_text(&it))?;
+    let server =
+        Server::start_for(&config, vec![offer], move |client| admits(client, &unit)).map_err(|it| error_text(&it))?;
     tracing::info!(lun, socket = ?server.path(), size = shown.size, "NBD export opened");
     Ok(Export { generation, shown, server })
 }

@@ -200,7 +200,8 @@ impl Thread {
 
     fn access(&self) -> Access {
         let (shared, run_dir) = (Arc::clone(&self.shared), self.common.settings.run_dir.clone());
-        let admits = Arc::new(move |client: &_| stale_guests::admits(client, &shared.assigned.lock(), &run_dir));
+        let admits =
+            Arc::new(move |client: &_, unit: &_| stale_guests::admits(client, &shared.assigned.lock(), unit, &run_dir));
         Access { mode: self.common.settings.socket_mode.0, admits }
     }
 

@@ -158,8 +158,8 @@ fn read(path: &Path) -> Option<Remembered> {
 
 impl From<&Unit> for StoredUnit {
     fn from(unit: &Unit) -> Self {
-        // The serial number is compared only within one run, at a known target.
-        let Unit { facts, identity, serial: _, product } = unit;
+        // Earlier releases must be able to read the file, so it has neither the serial number nor the fingerprint.
+        let Unit { facts, identity, serial: _, fingerprint: _, product } = unit;
         let UnitFacts {
             lun,
             block_length,
@@ -217,7 +217,13 @@ impl StoredUnit {
                 .filter(|it| *it > 0)
                 .map(|largest| WriteSame { largest, unmaps: self.write_same_unmaps }),
         };
-        Some(Unit { facts, identity: self.identity, serial: String::new(), product: self.product })
+        Some(Unit {
+            facts,
+            identity: self.identity,
+            serial: String::new(),
+            fingerprint: String::new(),
+            product: self.product,
+        })
     }
 }
 
@@ -240,7 +246,13 @@ mod tests {
             unmap: Some(Unmap { largest: 5 }),
             write_same: Some(WriteSame { largest: 6, unmaps: true }),
         };
-        let unit = Unit { facts, identity: "naa.3".into(), serial: String::new(), product: "A B".into() };
+        let unit = Unit {
+            facts,
+            identity: "naa.3".into(),
+            serial: String::new(),
+            fingerprint: String::new(),
+            product: "A B".into(),
+        };
         let assigned = Assigned {
             mounted: false,
             vm_user: None,

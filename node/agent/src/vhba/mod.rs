@@ -30,7 +30,7 @@ mod stale_guests;
 mod tests;
 pub mod usage;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -75,6 +75,8 @@ pub struct Way {
     pub source_luns: Option<BTreeMap<u32, String>>,
     /// Replaces the timeouts of the server's `[vhba]`.
     pub timeout_s: Option<u64>,
+    /// See [`Vhba::set_kept`].
+    pub kept_luns: BTreeSet<u16>,
 }
 
 /// All vHBAs that this server has.
@@ -282,6 +284,9 @@ impl Running {
     }
 
     fn adopt(&mut self, assigned: &Assigned, way: Way, settings: &VhbaSettings) {
+        if self.way.kept_luns != way.kept_luns {
+            self.vhba.set_kept(way.kept_luns.clone());
+        }
         if self.way.timeout_s != way.timeout_s {
             self.vhba.set_timeouts(timeouts(settings, way.timeout_s));
         }

@@ -7,7 +7,7 @@ use twinrail_common::status::reason::reason_if;
 use twinrail_proto::domain::{AdapterId, DirectorId, Name};
 use twinrail_proto::grpc::internal::v1 as wire;
 use twinrail_proto::grpc::v1::Reason;
-use twinrail_storage::disks::{Counts, DiskState, Path};
+use twinrail_storage::disks::{Counts, DiskState, Outage, Path};
 
 use super::exports::Place;
 use super::keeper::Told;
@@ -37,7 +37,7 @@ pub fn device(
 }
 
 fn lun(lun: u16, state: &DiskState, place: &Place, assigned: &Assigned) -> wire::Lun {
-    let DiskState { generation: _, unit, confirmed: _, problem } = state;
+    let DiskState { generation: _, unit, confirmed: _, problem, outage } = state;
     let Place { socket, device, problem: place_problem } = place;
     let text = |path: &Option<PathBuf>| path.as_ref().map_or_else(String::new, |it| it.display().to_string());
     let facts = unit.as_ref().map(|it| &it.facts);
@@ -48,13 +48,16 @@ fn lun(lun: u16, state: &DiskState, place: &Place, assigned: &Assigned) -> wire:
         export: text(socket),
         device: text(device),
         problem: [problem, place_problem].into_iter().find(|it| !it.is_empty()).cloned().unwrap_or_default(),
-        reason: match problem.is_empty() {
-            true => reason_if(Reason::LunExportFailed, place_problem),
-            false => Reason::LunUnusable.into(),
+        reason: match outage {
+            Some(Outage::Missing) => Reason::LunMissing.into(),
+            Some(Outage::OtherVolume) => Reason::VolumeChanged.into(),
+            None if problem.is_empty() => reason_if(Reason::LunExportFailed, place_problem),
+            Some(Outage::Unidentified) | None => Reason::LunUnusable.into(),
         },
         read_only: facts.is_some_and(|it| it.write_protected),
         product: unit.as_ref().map_or_else(String::new, |it| it.product.clone()),
         identity: unit.as_ref().map_or_else(String::new, |it| it.identity.clone()),
+        fingerprint: unit.as_ref().map_or_else(String::new, |unit| unit.fingerprint.clone()),
         description: assigned.vm_user.and(unit.as_ref()).map(memory::describe).unwrap_or_default(),
     }
 }

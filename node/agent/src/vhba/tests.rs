@@ -142,6 +142,7 @@ fn exports_outlive_the_agent_and_go_with_the_vhba() {
         export: socket.clone(),
         product: "TWINRAIL FILE LUN".into(),
         identity: found.identity.clone(),
+        fingerprint: found.fingerprint.clone(),
         ..Lun::default()
     };
     assert!(found.identity.starts_with("naa.3"), "{found:?}");

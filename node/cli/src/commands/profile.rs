@@ -129,6 +129,15 @@ pub enum ProfileCommand {
     ///
     /// This also resets the limits on automatic restarts and moves. The file systems stay mounted.
     Restart(ServiceControl),
+    /// Let a mount use the volume that its LUN has now, as after restoring a snapshot.
+    ///
+    /// Writes that wait for the previous volume are discarded, and the application restarts.
+    AcceptVolume {
+        #[command(flatten)]
+        control: ServiceControl,
+        /// Name of the mount, or `root` for the boot LUN of a diskless server.
+        mount: String,
+    },
     /// Print the network interfaces and disks of a virtual machine's profile, for its libvirt domain.
     ///
     /// The profile must be deployed. The XML is the same on every server.
@@ -189,6 +198,7 @@ impl ProfileCommand {
             Self::Stop(control) => control.stop(session).await?,
             Self::Start(control) => control.start(session).await?,
             Self::Restart(control) => control.restart(session).await?,
+            Self::AcceptVolume { control, mount } => control.accept_volume(session, mount).await?,
             Self::LibvirtXml { name } => libvirt::print(session, &name).await?,
         }
         Ok(())

@@ -1,4 +1,4 @@
-//! `profile stop`, `profile start` and `profile restart`.
+//! `profile stop`, `start`, `restart` and `accept-volume`.
 
 use clap::Args;
 use twinrail_proto::domain::ResourceKind;
@@ -49,6 +49,17 @@ impl ServiceControl {
         let is_done = !self.no_wait && wait(session, &mut response.profile).await?;
         let done = if is_done { "restarted" } else { "restart recorded" };
         session.print_changed(&response, response.profile.as_ref(), response.outcome.as_ref(), done);
+        Ok(())
+    }
+
+    pub async fn accept_volume(self, session: &Session, mount: String) -> Result<(), Failure> {
+        let name = full(ResourceKind::Profile, &self.name);
+        let etag = self.precondition.etag();
+        let mut response = send!(session, profiles.accept_volume(AcceptVolumeRequest { name, mount, etag }));
+        if !self.no_wait {
+            wait(session, &mut response.profile).await?;
+        }
+        session.print_changed(&response, response.profile.as_ref(), response.outcome.as_ref(), "volume accepted");
         Ok(())
     }
 }

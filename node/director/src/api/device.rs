@@ -116,13 +116,15 @@ impl Api {
     /// What the agent of its server says of a vHBA.
     pub fn add_report(&self, vhba: &mut v1::Vhba, server: &Name) {
         if let Some(VhbaReport { luns, path }) = self.cluster.vhba(server, AdapterId(vhba.adapter_id)) {
+            let held = luns.iter().find(|lun| matches!(lun.reason(), Reason::LunMissing | Reason::VolumeChanged));
+            let held = held.map(|lun| (lun.reason(), format!("LUN {}: {}", lun.lun, lun.problem)));
             vhba.luns = luns.into_iter().map(write_lun).collect();
             vhba.path = Some(write_path(path));
-            if let Some(problem) = not_shown(vhba)
+            if let Some((reason, problem)) = held.or(not_shown(vhba).map(|text| (Reason::LunMissing, text)))
                 && let Some(device) = vhba.device.as_mut().filter(|it| it.state() == v1::DeviceState::Up)
             {
                 device.set_state(v1::DeviceState::Pending);
-                device.set_reason(Reason::LunMissing);
+                device.set_reason(reason);
                 device.problem = problem;
             }
         }
@@ -266,6 +268,7 @@ fn write_lun(lun: internal::Lun) -> v1::VhbaLun {
         reason,
         description: _,
         identity: _,
+        fingerprint: _,
     } = lun;
     let reason = reason_of(reason, &problem).into();
     v1::VhbaLun { lun, octets, block_length, product, read_only, export, device, problem, reason }

@@ -34,7 +34,7 @@ impl Api {
         state.directors().get(director).is_some_and(|found| state.director_off_since(&found.value).is_some())
     }
 
-    /// Without `force`, it refuses a machine that this director reaches.
+    /// Without `force`, it refuses a machine that this director reaches. A replacement does not count as that machine.
     pub(crate) async fn confirm_off(
         &self,
         head: &ChangeHead,
@@ -44,7 +44,8 @@ impl Api {
     ) -> Result<v1::Outcome, Status> {
         let (name, _) = addressed(kind, name, "")?;
         let machine = ResourceKey { kind, name };
-        if !force && self.cluster.reaches(&machine) {
+        let is_replaced = kind == ResourceKind::Server && self.cluster.local_state().has_former_machine(&machine.name);
+        if !force && !is_replaced && self.cluster.reaches(&machine) {
             let problem =
                 format!("{} '{}' is not off: it answers on a rail; power it off first", kind.noun(), machine.name);
             return Err(status::of_call(CallError::InvalidTarget(problem)));

@@ -148,10 +148,12 @@ mod tests {
             application: Default::default(),
             last_move: None,
             service_state: Default::default(),
+            volumes: Vec::new(),
             vnics: [(name("eth0"), vnic)].into(),
             vhbas: [(name("hba0"), vhba)].into(),
             binding: Some(Binding {
                 claims: Default::default(),
+                former_machine: None,
                 server: name("s1"),
                 phase: BindingPhase::Active,
                 renamed: Default::default(),

@@ -51,7 +51,7 @@ const TABLE: &[(&str, &str, Need)] = &[
     ("twinrail.v1.ProfileService", "ListProfiles GetProfile", READ),
     ("twinrail.v1.ProfileService", "CreateProfile UpdateProfile RenameProfile DeleteProfile", SERVERS),
     ("twinrail.v1.ProfileService", "DeployProfile UndeployProfile MoveProfile CancelRelease", SERVERS),
-    ("twinrail.v1.ProfileService", "StopProfile StartProfile RestartProfile", SERVERS),
+    ("twinrail.v1.ProfileService", "StopProfile StartProfile RestartProfile AcceptVolume", SERVERS),
     ("twinrail.v1.QosPolicyService", "ListQosPolicies GetQosPolicy", READ),
     ("twinrail.v1.QosPolicyService", "CreateQosPolicy UpdateQosPolicy EnforceQosPolicies", NETWORK_OR_STORAGE),
     ("twinrail.v1.QosPolicyService", "RenameQosPolicy DeleteQosPolicy", NETWORK_OR_STORAGE),

@@ -157,7 +157,12 @@ fn add_disks(report: &mut ProfileReport, vhba: &Vhba, VhbaReport { luns, path }:
     // An array's controller appears as a LUN without a size.
     for lun in luns.iter().filter(|lun| lun.octets > 0 && !lun.problem.is_empty()) {
         let text = format!("LUN {} of {}: {}", lun.lun, vhba.name, lun.problem);
-        report.warnings.push(Cause::new(Reason::LunUnusable, text));
+        match lun.reason() {
+            reason @ (Reason::LunMissing | Reason::VolumeChanged) => {
+                _ = report.faults.entry(vhba.id).or_insert(Cause::new(reason, text))
+            }
+            _ => report.warnings.push(Cause::new(Reason::LunUnusable, text)),
+        }
     }
 }
 

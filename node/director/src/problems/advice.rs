@@ -41,6 +41,9 @@ fn template(reason: Reason) -> Option<&'static str> {
         LunDiscoveryFailed | LunMissing | LunUnusable => {
             "Check the LUN and its mapping on the array, then run `twinrail vhba rescan PROFILE/VHBA`."
         }
+        VolumeChanged => {
+            "Map the previous volume again. If the new one is intended, run `twinrail profile accept-volume PROFILE MOUNT`."
+        }
         DiskStalled | DiskErrors => {
             "Check that the array is healthy, and that it has the target, the LUNs and free space."
         }

@@ -44,8 +44,11 @@ use super::{LinkId, Parcel, convert};
 use crate::scsi::{Command, Lun, Response, Status, TaskAnswer, TaskFunction, TaskManagement};
 use connection::Connection;
 pub use connection::{ATTACH_TIMEOUT, Attachment, Home, RETRY};
+use losses::Losses;
 pub use losses::{MAX_LOSSES, MAX_PROMPT_LOSSES};
-pub use outcome::{answer_without_sense, lost_too_often, nobody_took_it, other_array, outcome_unknown, timed_out};
+pub use outcome::{
+    answer_without_sense, lost_too_often, nobody_took_it, not_replayed, other_array, outcome_unknown, timed_out,
+};
 use pacing::Pacing;
 pub use timeouts::Timeouts;
 pub use waiting::{MAX_BYTES, MAX_COMMANDS};
@@ -157,6 +160,7 @@ impl Initiator {
     /// Takes a command; its number names it until it is answered.
     pub fn submit(&mut self, command: Command, now: Nanos) -> Result<CommandNumber, NotTaken> {
         let number = self.table.add(command, now)?;
+        self.replayed += u64::from(self.table.commands[&number].losses != Losses::default());
         if self.connection.attached().is_some() {
             self.turns.insert(Turn::command(number));
             self.pump(now);
@@ -300,7 +304,7 @@ impl Initiator {
     }
 
     /// Whether a new session returns the LUN's commands with a unit attention instead of replaying them, so that the caller
-    /// can restore its reservation first.
+    /// can identify the volume and restore its reservation first.
     pub fn withhold_replays(&mut self, lun: Lun, withhold: bool) {
         _ = if withhold { self.withheld.insert(lun) } else { self.withheld.remove(&lun) };
     }

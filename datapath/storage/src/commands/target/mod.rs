@@ -206,6 +206,8 @@ pub struct Target {
     rescanning: bool,
     /// What the array listed last.
     listed: BTreeSet<Lun>,
+    /// The server's last REPORT LUNS.
+    server_listing: Option<Tag>,
     /// Since when lists lack some that were there before.
     lacking_since: Option<Nanos>,
     /// The fence's commands that were reported as late.
@@ -243,6 +245,7 @@ impl Target {
             fence_commands: FenceCommands::default(),
             rescanning: false,
             listed: BTreeSet::new(),
+            server_listing: None,
             lacking_since: None,
             told_late: BTreeSet::new(),
             told_drained: false,
@@ -452,6 +455,10 @@ impl Target {
         let Some(Flight { owner, lun, since, .. }) = self.tags.remove(&tag) else { return };
         if response.sense_code().is_some_and(overdue::says_that_commands_ended) {
             self.doubt_older(tag, lun, now);
+        }
+        // An array that is starting may add LUNs without a unit attention. The server keeps asking for its disks.
+        if self.server_listing == Some(tag) && parse_luns(&response.data_in).any(|lun| !self.listed.contains(&lun)) {
+            self.luns_changed();
         }
         match owner {
             Owner::Command(number) => {

@@ -8,7 +8,7 @@ use super::executions::State;
 use super::functions::Managing;
 use super::{Flight, Owner, Target, overdue};
 use crate::san::Tag;
-use crate::scsi::{Lun, Response, Sense, SenseCode, Status};
+use crate::scsi::{Lun, Opcode, Response, Sense, SenseCode, Status};
 
 impl Target {
     /// Hands over what may go and what the session takes.
@@ -70,6 +70,9 @@ impl Target {
         };
         let (lun, bytes) = (command.lun, command.data_out.len() as u64);
         let due = now.saturating_add(overdue::within(command.cdb.opcode()));
+        if command.cdb.opcode() == Opcode::REPORT_LUNS {
+            self.server_listing = Some(tag);
+        }
         match self.session.submit(tag, command, now) {
             Ok(()) => {
                 self.fly(tag, Owner::Command(number), lun, now, due);

@@ -1,16 +1,48 @@
 //! Runs LUN discovery, and adds, confirms and removes disks according to its results.
 
+use std::collections::BTreeSet;
+
 use twinrail_datapath::Nanos;
 
 use super::{Due, Engine, Owner, Sent, is_served};
 use crate::commands::Initiator;
+use crate::commands::initiator::Timeouts;
 use crate::commands::target::LIST_AGAIN;
-use crate::disks::discovery::{Discovery, Units};
+use crate::disks::discovery::{Discovery, Question, Units};
 use crate::disks::disk::Disk;
 use crate::disks::limits;
+use crate::disks::status::Outage;
 use crate::disks::unit::Unit;
+use crate::scsi::Response;
 
 impl<T> Engine<T> {
+    /// The SAN is asked anew which LUNs it shows.
+    pub fn rescan(&mut self) {
+        self.due = Due::Now;
+    }
+
+    pub fn set_mask(&mut self, mask: BTreeSet<u16>) {
+        if self.mask != mask {
+            self.mask = mask;
+            self.rescan();
+        }
+    }
+
+    pub fn set_kept(&mut self, kept: BTreeSet<u16>) {
+        if self.kept != kept {
+            self.kept = kept;
+            self.rescan();
+        }
+    }
+
+    /// The LUNs may be other disks. Nothing goes to one before it was seen to be the same.
+    pub(super) fn doubt(&mut self, now: Nanos) {
+        self.changed = true;
+        self.discovery = None;
+        self.disks.values_mut().for_each(|it| it.doubt(now));
+        self.rescan();
+    }
+
     pub(super) fn begin_discovery(&mut self, now: Nanos) {
         if !self.has_work() {
             self.discovery = None;
@@ -46,43 +78,99 @@ impl<T> Engine<T> {
         }
     }
 
-    pub(super) fn discovered(&mut self, outcome: Result<Units, String>, now: Nanos) {
+    pub(super) fn answered(&mut self, question: Question, response: &Response, now: Nanos) {
+        let Some(discovery) = &mut self.discovery else { return };
+        discovery.answered(question, response, now);
+        if let Question::Unit(lun) = question
+            && let Some(unit) = discovery.known(lun)
+            && let Some(disk) = self.disks.get_mut(&lun)
+        {
+            // Other units may take long.
+            if disk.is(unit, self.array) {
+                self.changed |= !disk.confirmed;
+                disk.confirm(unit.clone(), self.array, self.session);
+            } else {
+                disk.doubt(now);
+            }
+        }
+        if let Some(outcome) = discovery.outcome() {
+            self.discovery = None;
+            self.discovered(outcome, now);
+        }
+    }
+
+    fn discovered(&mut self, outcome: Result<Units, String>, now: Nanos) {
         self.changed = true;
         let units = match outcome {
             Ok(units) => units,
             Err(problem) => {
                 self.problem = problem;
-                self.due = Due::At(now + limits::REDISCOVER);
-                return;
+                return self.discover_later(now);
             }
         };
         self.problem.clear();
         self.problems.clear();
         self.remove_absent(&units, now);
-        let array = self.array;
         for (lun, found) in units {
-            match (self.disks.get_mut(&lun), found) {
-                (Some(disk), Ok(unit)) if disk.is(&unit, array) => disk.confirm(unit, array),
-                (_, Ok(unit)) => self.insert(lun, unit.clone()).confirm(unit, array),
-                (Some(disk), Err(problem)) => disk.problem = problem,
-                (None, Err(problem)) => _ = self.problems.insert(lun, problem),
+            match (found, self.disks.get_mut(&lun)) {
+                (Ok(unit), _) => self.found(lun, unit, now),
+                (Err(problem), Some(disk)) if disk.confirmed => disk.problem = problem,
+                (Err(problem), Some(disk)) => disk.suspend(Outage::Unidentified, problem, now),
+                (Err(problem), None) => _ = self.problems.insert(lun, problem),
             }
         }
         let troubled = !self.problems.is_empty() || self.disks.values().any(|it| !it.problem.is_empty());
         // An array announces new LUNs only in a response, and without a disk no commands are sent.
-        if (troubled || self.disks.is_empty()) && self.due == Due::Nothing {
-            self.due = Due::At(now + limits::REDISCOVER);
+        let lacks_disk = self.disks.is_empty() || self.kept.union(&self.mask).any(|lun| !self.disks.contains_key(lun));
+        if (troubled || lacks_disk) && self.due == Due::Nothing {
+            self.discover_later(now);
         }
     }
 
-    /// Masked LUNs are removed at once, and unlisted LUNs after a delay, because some arrays omit a LUN briefly.
+    fn discover_later(&mut self, now: Nanos) {
+        let holds_requests = self.disks.values().any(|disk| !disk.confirmed);
+        self.due = Due::At(now + if holds_requests { LIST_AGAIN } else { limits::REDISCOVER });
+    }
+
+    fn found(&mut self, lun: u16, unit: Unit, now: Nanos) {
+        let Self { array, session, .. } = *self;
+        let is_kept = self.is_kept(lun);
+        match self.disks.get_mut(&lun) {
+            Some(disk) if disk.is(&unit, array) => disk.confirm(unit, array, session),
+            Some(disk) if is_kept => {
+                let problem = format!("it is now the volume {}, and was {}", describe(&unit), describe(&disk.unit));
+                disk.suspend(Outage::OtherVolume, problem, now);
+            }
+            _ => self.insert(lun, unit.clone()).confirm(unit, array, session),
+        }
+    }
+
+    /// A disk that is only remembered has had no block device, so nothing is mounted on it.
+    fn is_kept(&self, lun: u16) -> bool {
+        self.kept.contains(&lun) && self.disks.get(&lun).is_some_and(|disk| disk.confirmed_in.is_some())
+    }
+
+    /// Masked LUNs are removed at once, and unlisted LUNs when their wait is over.
     fn remove_absent(&mut self, units: &Units, now: Nanos) {
         let absent = self.disks.keys().filter(|it| !units.contains_key(it) && is_served(&self.mask, **it));
-        self.lacking = absent.map(|&lun| (lun, self.lacking.get(&lun).copied().unwrap_or(now))).collect();
-        self.lacking.retain(|_, since| now < *since + LIST_AGAIN);
+        let absent = absent.map(|&lun| (lun, self.lacking.get(&lun).copied().unwrap_or(now)));
+        self.lacking = absent.filter(|(lun, since)| now - since < self.wait_for_absent(*lun)).collect();
         self.disks.retain(|lun, _| units.contains_key(lun) || self.lacking.contains_key(lun));
-        if let Some(&since) = self.lacking.values().min() {
-            self.due = Due::At(since + LIST_AGAIN);
+        for (_, disk) in self.disks.iter_mut().filter(|(lun, _)| self.lacking.contains_key(lun)) {
+            disk.suspend(Outage::Missing, "the SAN no longer presents it, so its I/O waits".to_owned(), now);
+        }
+    }
+
+    /// An array that restarts may admit logins long before it presents its LUNs. A LUN that vanishes during a session
+    /// was probably unmapped, but some arrays omit one briefly.
+    fn wait_for_absent(&self, lun: u16) -> Nanos {
+        let disk = &self.disks[&lun];
+        if self.is_kept(lun) {
+            Nanos::MAX
+        } else if disk.confirmed_in.is_some_and(|session| session != self.session) && disk.array == self.array {
+            self.away.timeouts.longest().min(Timeouts::DEFAULT.array)
+        } else {
+            LIST_AGAIN
         }
     }
 
@@ -104,5 +192,6 @@ impl<T> Engine<T> {
 
 fn describe(unit: &Unit) -> String {
     let facts = &unit.facts;
-    format!("{} blocks of {} bytes, {:?}, {}", facts.blocks, facts.block_length, unit.identity, unit.product)
+    let name = format!("{} {}", unit.identity, unit.fingerprint);
+    format!("{} ({}, {} blocks of {} bytes)", name.trim(), unit.product, facts.blocks, facts.block_length)
 }

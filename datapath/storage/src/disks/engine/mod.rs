@@ -16,7 +16,7 @@ use super::prepared::{Probe, Probes, Requested, is_probe};
 use super::status::{Counts, DiskState, Path};
 use super::unit::Unit;
 use crate::commands::Initiator;
-use crate::commands::initiator::{Attachment, Effect, NotTaken, Timeouts, nobody_took_it, timed_out};
+use crate::commands::initiator::{Attachment, Effect, NotTaken, Timeouts, nobody_took_it, not_replayed, timed_out};
 use crate::nbd::{Errno, Request};
 use crate::scsi::{Command, Response, Sense, SenseCode};
 use crate::translate::{CommandTag, Patience};
@@ -52,6 +52,8 @@ pub(super) struct Engine<T> {
     /// LUNs that the SAN shows and that are not served.
     problems: BTreeMap<u16, String>,
     mask: BTreeSet<u16>,
+    /// See [`Vhba::set_kept`](super::Vhba::set_kept).
+    kept: BTreeSet<u16>,
     /// Only a SCSI disk can register a key, so the other disks have no reservation to check in a new session.
     scsi_disks: bool,
     patience: Patience,
@@ -97,6 +99,7 @@ impl<T> Engine<T> {
             lacking: BTreeMap::new(),
             problems: BTreeMap::new(),
             mask,
+            kept: BTreeSet::new(),
             scsi_disks,
             patience: Patience { hold, ..Patience::default() },
             most_bytes_in_flight: u64::MAX,
@@ -163,18 +166,6 @@ impl<T> Engine<T> {
         }
     }
 
-    /// The SAN is asked anew which LUNs it shows.
-    pub fn rescan(&mut self) {
-        self.due = Due::Now;
-    }
-
-    pub fn set_mask(&mut self, mask: BTreeSet<u16>) {
-        if self.mask != mask {
-            self.mask = mask;
-            self.rescan();
-        }
-    }
-
     /// Adapts the queue depth to the vHBA's limit; 0: it has none.
     pub fn set_limit(&mut self, mbps: u32) {
         self.most_bytes_in_flight = if mbps == 0 { u64::MAX } else { u64::from(mbps) * limits::IN_FLIGHT_PER_MBPS };
@@ -207,11 +198,14 @@ impl<T> Engine<T> {
         self.look_at(initiator.attachment(), now);
         self.array = initiator.array();
         let is_new_session = std::mem::replace(&mut self.session, initiator.session()) != self.session;
+        if is_new_session {
+            self.doubt(now);
+        }
         for Disk { passthrough, unit, .. } in self.disks.values_mut() {
             if is_new_session && self.scsi_disks {
                 passthrough.on_new_session();
             }
-            initiator.withhold_replays(unit.facts.lun, self.scsi_disks);
+            initiator.withhold_replays(unit.facts.lun, true);
             self.counts.errors += passthrough.expire(&self.away, now);
         }
         self.begin_discovery(now);
@@ -230,8 +224,7 @@ impl<T> Engine<T> {
     pub fn effect(&mut self, effect: Effect, now: Nanos) {
         match effect {
             Effect::Completed { number, response } => self.completed(number, &response, now),
-            Effect::Notice(Notice::LunsChanged) => self.rescan(),
-            Effect::OtherArray => self.doubt(now),
+            Effect::Notice(Notice::LunsChanged) | Effect::OtherArray => self.doubt(now),
             Effect::Notice(Notice::ArraySlow(ms)) => tracing::warn!(ms, "the SAN is responding slowly"),
             Effect::Notice(Notice::HomeLeaving) | Effect::Managed { .. } => {}
             Effect::Refused(refused) => {
@@ -294,7 +287,7 @@ impl<T> Engine<T> {
         let problems = self.problems.iter().map(|(&lun, problem)| (lun, DiskState::absent(problem.clone())));
         let disks = self.disks.iter().map(|(&lun, it)| {
             let (unit, problem) = (Some(it.unit.clone()), it.problem.clone());
-            (lun, DiskState { generation: it.generation, unit, confirmed: it.confirmed, problem })
+            (lun, DiskState { generation: it.generation, unit, confirmed: it.confirmed, problem, outage: it.outage })
         });
         problems.chain(disks).collect()
     }
@@ -314,14 +307,6 @@ impl<T> Engine<T> {
         let waiting: usize = self.disks.values().map(Disk::waiting).sum();
         let held = if self.attachment.is_none() { waiting + self.sent.len() } else { 0 };
         Counts { held: held as u64, ..self.counts }
-    }
-
-    /// The LUNs may be other disks. Nothing goes to one before it was seen to be the same.
-    fn doubt(&mut self, now: Nanos) {
-        self.changed = true;
-        self.discovery = None;
-        self.disks.values_mut().for_each(|it| it.doubt(now));
-        self.rescan();
     }
 
     fn look_at(&mut self, attachment: Option<Attachment>, now: Nanos) {
@@ -414,10 +399,17 @@ impl<T> Engine<T> {
         }
         match owner {
             Owner::Disk { lun, generation, .. } | Owner::Passthrough { lun, generation, .. } => {
-                self.count(response, reads, writes);
+                // Such a command waits for the volume's identification. That does not use up one of its attempts.
+                let is_returned =
+                    *response == not_replayed() || response.sense_code() == Some(SenseCode::LUN_NOT_SUPPORTED);
+                if !is_returned {
+                    self.count(response, reads, writes);
+                }
                 let Some(disk) = self.disks.get_mut(&lun).filter(|it| it.generation == generation) else { return };
                 disk.bytes_in_flight -= reads + writes;
                 match owner {
+                    Owner::Disk { tag, .. } if is_returned => disk.translator.returned(tag),
+                    Owner::Passthrough { tag, .. } if is_returned => disk.passthrough.refused(tag),
                     Owner::Disk { tag, .. } if ran_out => disk.translator.lost(tag),
                     Owner::Disk { tag, .. } => disk.translator.completed(tag, response, now),
                     Owner::Passthrough { tag, .. } => disk.passthrough.completed(tag, response, now),
@@ -429,25 +421,7 @@ impl<T> Engine<T> {
                 }
             }
             Owner::Discovery { serial, .. } if serial != self.serial => {}
-            Owner::Discovery { question, .. } => {
-                let Some(discovery) = &mut self.discovery else { return };
-                discovery.answered(question, response, now);
-                if let Question::Unit(lun) = question
-                    && let Some(unit) = discovery.known(lun)
-                    && let Some(disk) = self.disks.get_mut(&lun)
-                {
-                    // Other units may take long.
-                    if disk.is(unit, self.array) {
-                        disk.confirm(unit.clone(), self.array);
-                    } else {
-                        disk.doubt(now);
-                    }
-                }
-                if let Some(outcome) = discovery.outcome() {
-                    self.discovery = None;
-                    self.discovered(outcome, now);
-                }
-            }
+            Owner::Discovery { question, .. } => self.answered(question, response, now),
         }
     }
 
@@ -464,9 +438,11 @@ fn is_served(mask: &BTreeSet<u16>, lun: u16) -> bool {
     mask.is_empty() || mask.contains(&lun)
 }
 
-/// The array may have given numbers to other volumes.
+/// The array may have given numbers to other volumes. A new unit reports a changed medium (28h) or a power-on (29h).
 fn may_mean_another_unit(code: SenseCode) -> bool {
-    [SenseCode::REPORTED_LUNS_CHANGED, SenseCode::INQUIRY_DATA_CHANGED].contains(&code)
+    means_change(code)
+        || code == SenseCode::LUN_NOT_SUPPORTED
+        || matches!((code.asc, code.ascq), (0x28, 0) | (0x29, 0 | 1))
 }
 
 /// What a unit said of itself may be true no longer.

@@ -47,8 +47,8 @@ fn open_san(folder: &Path, luns: &[(u16, &str, u64)]) -> Result<FileSan, FileSan
 }
 
 enum Word {
-    /// This director is home with this epoch, at this SAN.
-    Home(u64, u64, Arc<FileSan>),
+    /// This director is home with this epoch, at this SAN, and reports this array.
+    Home(u64, u64, Arc<FileSan>, u32),
     /// Nobody is, without a word to anybody.
     Nobody,
 }
@@ -56,6 +56,8 @@ enum Word {
 /// Both directors. The thread ends with it.
 pub struct Directors {
     epoch: u64,
+    /// Replaces [`San::array`], which for an iSCSI target stays the same whatever its volumes are.
+    pub array: Option<u32>,
     words: Option<Sender<Word>>,
     thread: Option<JoinHandle<()>>,
 }
@@ -73,13 +75,13 @@ impl Directors {
         let directors = [listen(1), listen(2)];
         let (words, hears) = channel();
         let thread = std::thread::spawn(move || run(directors, &hears));
-        Self { epoch: 0, words: Some(words), thread: Some(thread) }
+        Self { epoch: 0, array: None, words: Some(words), thread: Some(thread) }
     }
 
     /// The director is home with the next epoch.
     pub fn move_home(&mut self, director: u64, san: &Arc<FileSan>) -> Home {
         self.epoch += 1;
-        self.say(Word::Home(director, self.epoch, Arc::clone(san)));
+        self.say(Word::Home(director, self.epoch, Arc::clone(san), self.array.unwrap_or(san.array(identity().wwpn))));
         Home { director: DirectorId(director), epoch: Epoch(self.epoch) }
     }
 
@@ -103,13 +105,13 @@ impl Drop for Directors {
 fn run(mut directors: [TcpTargets; 2], hears: &Receiver<Word>) {
     loop {
         match hears.try_recv() {
-            Ok(Word::Home(director, epoch, san)) => {
+            Ok(Word::Home(director, epoch, san, array)) => {
                 let config = TargetConfig {
                     cluster: ClusterTag::of("lab"),
                     adapter: ADAPTER,
                     epoch: Epoch(epoch),
                     instance: epoch,
-                    array: san.array(identity().wwpn),
+                    array,
                     server: name("s1"),
                     credits: TargetConfig::DEFAULT_CREDITS,
                     mask: BTreeSet::new(),

@@ -2,6 +2,7 @@
 
 mod directors;
 mod reservations;
+mod volumes;
 mod world;
 
 use std::collections::BTreeMap;

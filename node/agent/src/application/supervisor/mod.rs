@@ -21,7 +21,7 @@ use super::probes::Probes;
 use super::progress::{ADDRESSES, DEVICES, MOUNTS, Progress, START, STOP, UNMOUNT};
 use super::service::Service;
 use super::setup::Setup;
-use super::{Shared, units, writers};
+use super::{Shared, units, volumes, writers};
 use recovery::Recovery;
 
 /// Longer than a vHBA's takeover at a slow array.
@@ -296,15 +296,23 @@ impl Supervisor {
         if !self.setup.has_mounts(plan) {
             self.update(|it| it.begin(MOUNTS));
         }
+        let recorded = granted.as_ref().and_then(|granted| granted.volumes.as_deref());
+        volumes::check_luns(plan, devices, recorded.unwrap_or_default())
+            .map_err(|problem| self.fail(MOUNTS, problem))?;
         let mounts = match self.setup.examine(plan, devices, &self.mount_directory()).await {
             Ok(mounts) => mounts,
             Err(problem) => return Err(self.fail(MOUNTS, problem)),
         };
         if let Some(granted) = granted {
             let is_complete = mounts.len() == plan.mounts.len();
-            self.update(|it| it.disks = is_complete.then(|| writers::claims(&mounts)));
+            let new = recorded.map(|recorded| volumes::unrecorded(&mounts, recorded)).transpose();
+            let new = new.map_err(|problem| self.fail(MOUNTS, problem))?.unwrap_or_default();
+            self.update(|progress| {
+                progress.disks = is_complete.then(|| writers::claims(&mounts));
+                progress.findings.new_volumes = new.values().cloned().collect();
+            });
             writers::check(&mounts, granted).map_err(|problem| self.fail(MOUNTS, problem))?;
-            if writers::unclaimed(&mounts, granted).any(|name| !self.setup.has_mount(name)) {
+            if writers::unclaimed(&mounts, granted).chain(new.keys()).any(|name| !self.setup.has_mount(name)) {
                 return Err(self.await_claim(MOUNTS));
             }
         }
@@ -349,7 +357,9 @@ impl Supervisor {
         if plan.needs_permit {
             self.shared.permits.begin_use(&self.profile, plan.bound_since);
         }
-        self.setup.start(Service { config, profile, mount_directory, addresses: addresses.join(" ") }).await
+        self.setup
+            .start(Service { config, profile, mount_directory, addresses: addresses.join(" "), cgroup: None })
+            .await
     }
 
     /// Runs once for each departure. After a failure, the directors abandon the move or force it.

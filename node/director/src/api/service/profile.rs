@@ -165,6 +165,24 @@ impl v1::profile_service_server::ProfileService for Api {
         Ok(Response::new(v1::RestartProfileResponse { profile, outcome: Some(outcome) }))
     }
 
+    async fn accept_volume(&self, request: Request<v1::AcceptVolumeRequest>) -> Reply<v1::AcceptVolumeResponse> {
+        let (head, v1::AcceptVolumeRequest { name, mount, etag, request_id, validate_only }) = Head::split(request);
+        let head = head.change(request_id, validate_only);
+        let (profile, if_match) = addressed(ResourceKind::Profile, &name, &etag)?;
+        let mount = checked(|problems| problems.check(&Path::Root("mount"), Name::new(mount)))?;
+        let text = format!(
+            "if the LUN of mount {mount} is missing or another volume, the writes that wait for it are lost, and the \
+             application restarts"
+        );
+        let operation = Operation::AcceptVolume { profile: profile.clone(), mount, if_match };
+        let (profile, mut outcome) = self.change_profile(&head, profile, operation).await?;
+        if profile.as_ref().is_none_or(|profile| profile.binding.is_some()) {
+            let reason = v1::Reason::VolumeChanged.into();
+            outcome.disruptions.push(v1::Disruption { resource: name, reason, text, blocking: false });
+        }
+        Ok(Response::new(v1::AcceptVolumeResponse { profile, outcome: Some(outcome) }))
+    }
+
     async fn cancel_release(&self, request: Request<v1::CancelReleaseRequest>) -> Reply<v1::CancelReleaseResponse> {
         let (head, v1::CancelReleaseRequest { name, etag, request_id, validate_only, force }) = Head::split(request);
         let head = head.change(request_id, validate_only).forced(force);
