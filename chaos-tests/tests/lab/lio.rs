@@ -14,6 +14,7 @@ use twinrail_lab::storage::{PROFILE, SAN, plan_disk, port};
 
 use crate::harness::in_lab;
 use crate::iscsi_test_cu::compare_at;
+use crate::late_writes::no_write_is_late;
 use crate::vhba_check::{needs_the_fence, stays_consistent, stays_consistent_without_a_quorum};
 
 const FOLLOWED_WITHIN: Duration = Duration::from_secs(20);
@@ -32,6 +33,12 @@ fn nothing_is_lost_through_takeovers_between_portal_groups() -> Result<()> {
 #[ignore = "needs LIO: `make test-guest` runs it"]
 fn a_stand_in_ends_the_session_in_another_portal_group() -> Result<()> {
     stays_consistent_without_a_quorum(Make::Lio, Slowness::for_the_guest(1))
+}
+
+#[test]
+#[ignore = "needs LIO: `make test-guest` runs it"]
+fn a_hung_director_sends_no_late_write_to_its_portal_group() -> Result<()> {
+    no_write_is_late([1, 2].map(|number| (address(number), 3260).into()), Lio::start)
 }
 
 #[test]

@@ -62,9 +62,11 @@ fn long_outages_are_listed_as_problems() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let options = Options {
         seed: Some(2),
-        rounds: Some(4),
-        faults: ["majority-down", "array-down", "array-freeze", "target-deleted"].map(str::to_owned).into(),
-        invariants: vec![honest_status::INVARIANT.name.to_owned(), "serves-again".to_owned()],
+        rounds: Some(5),
+        faults: ["majority-down", "array-down", "array-freeze", "target-deleted", "lun-missing"]
+            .map(str::to_owned)
+            .into(),
+        invariants: [honest_status::INVARIANT.name, "serves-again", "commands-succeed"].map(str::to_owned).into(),
         report: Some(folder.path().join("report.html")),
         ..Options::default()
     };

@@ -37,6 +37,7 @@ struct Target {
 pub struct Array {
     namespace: Namespace,
     folder: PathBuf,
+    port: u16,
     log_folder: PathBuf,
     preload: Option<(PathBuf, Slowness)>,
     process: Option<Process>,
@@ -52,20 +53,36 @@ impl Array {
         let preload = slowness.map(|it| Ok::<_, anyhow::Error>((compile_shim(&folder)?, it))).transpose()?;
         let namespace = lab.namespace(ARRAY_NAME).context("this lab has no SAN")?.clone();
         let log_folder = lab.run_dir().to_owned();
-        let mut array = Self { namespace, folder, log_folder, preload, process: None, targets: BTreeMap::new() };
+        let mut array =
+            Self { namespace, folder, port: PORT, log_folder, preload, process: None, targets: BTreeMap::new() };
         array.power_on()?;
         Ok(array)
     }
 
-    pub(super) fn with_disk(lab: &Lab, disk: &Disk) -> Result<Self> {
+    pub fn with_disk(lab: &Lab, disk: &Disk) -> Result<Self> {
         let mut array = Self::start(lab, disk.slowness)?;
         array.add_target(disk.target, &[(disk.lun, disk.bytes)])?;
         disk.wwpns.iter().try_for_each(|it| array.admit(disk.target, it))?;
         Ok(array)
     }
 
+    /// Starts another tgtd on the same disks. A login at one of the two ends no session at the other.
+    pub fn second_controller(&self) -> Result<Self> {
+        let mut second = Self {
+            namespace: self.namespace.clone(),
+            folder: self.folder.clone(),
+            port: PORT + 1,
+            log_folder: self.folder.clone(),
+            preload: None,
+            process: None,
+            targets: self.targets.clone(),
+        };
+        second.power_on()?;
+        Ok(second)
+    }
+
     pub fn portal(&self) -> SocketAddr {
-        SocketAddrV4::new(ARRAY, PORT).into()
+        SocketAddrV4::new(ARRAY, self.port).into()
     }
 
     /// A target's iSCSI name.
@@ -118,6 +135,33 @@ impl Array {
     pub fn restore_target(&mut self, target: &str) -> Result<()> {
         let entry = self.target(target)?.clone();
         self.show(target, &entry)
+    }
+
+    /// Ends the target's sessions, and admits new ones before it presents this LUN. With `other`, that file is the LUN.
+    pub fn restart_without(&mut self, target: &str, lun: u16, other: Option<&Path>) -> Result<()> {
+        self.withdraw_target(target)?;
+        let mut entry = self.target(target)?.clone();
+        entry.luns.retain(|number| *number != lun);
+        let initiators = std::mem::take(&mut entry.initiators);
+        self.show(target, &entry)?;
+        let number = entry.number;
+        if let Some(path) = other {
+            let unit = format!("--mode logicalunit --tid {number} --lun {lun}");
+            self.admin(&format!("--op new {unit} --backing-store {}", path.display()))?;
+            self.admin(&format!("--op update {unit} --params scsi_id=feed"))?;
+        }
+        let bind = |name| self.admin(&format!("--op bind --mode target --tid {number} --initiator-name {name}"));
+        initiators.iter().try_for_each(bind)
+    }
+
+    /// Undoes [`Self::restart_without`], within the current sessions.
+    pub fn present(&mut self, target: &str, lun: u16) -> Result<()> {
+        let number = self.target(target)?.number;
+        // The deletion fails if there is no other volume, or while that executes a command.
+        wait_until(STARTS_WITHIN, "the LUN to be presented", || {
+            _ = self.admin(&format!("--op delete --mode logicalunit --tid {number} --lun {lun}"));
+            Ok(self.show_lun(target, number, lun).is_ok())
+        })
     }
 
     /// Enlarges a LUN to this number of bytes. tgt reads the size only when it creates a LUN, so the LUN is created again.
@@ -213,6 +257,9 @@ impl Array {
     fn daemon(&self) -> Command {
         let mut command = self.namespace.command(Path::new("tgtd"), &["--foreground"]);
         command.env("TGT_IPC_SOCKET", self.socket());
+        if self.port != PORT {
+            command.args(["--iscsi", &format!("portal={}", self.portal())]);
+        }
         if let Some((shim, slowness)) = &self.preload {
             slowness.apply(&mut command, shim);
         }
@@ -221,6 +268,6 @@ impl Array {
 
     /// tgtd adds `.0`, its control number.
     fn socket(&self) -> PathBuf {
-        self.folder.join("control")
+        self.folder.join(if self.port == PORT { "control" } else { "second-control" })
     }
 }

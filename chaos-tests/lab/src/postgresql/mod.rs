@@ -23,7 +23,7 @@ pub const SERVERS: [&str; 3] = ["s1", "s2", "s3"];
 /// Outside the range of the LAN's DHCP server.
 pub const ADDRESS: Ipv4Addr = Ipv4Addr::new(10, 70, 0, 10);
 const PROGRAMS: &str = "/usr/lib/postgresql/15/bin";
-const LUN: u16 = 1;
+pub const LUN: u16 = 1;
 const MEBIBYTES: u64 = 256;
 
 /// The settings keep PostgreSQL out of the host's /run and /dev/shm. Durability has its defaults.

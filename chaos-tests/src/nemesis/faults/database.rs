@@ -1,12 +1,17 @@
 //! The faults of `--postgresql`. Ending a fault restores power, cables or CPU time, and never runs a Twinrail command.
 
+use std::fs::File;
+use std::os::unix::fs::MetadataExt;
 use std::time::Duration;
 
 use anyhow::Result;
+use anyhow::ensure;
 use rustix::process::{Signal, kill_process};
 use twinrail_lab::layout::ARRAY_NAME;
+use twinrail_lab::postgresql::LUN;
 use twinrail_lab::postgresql::{self, DatabaseProcess, ProcessFinder};
 use twinrail_lab::scenario::eventually;
+use twinrail_lab::storage::TARGET;
 
 use super::outages::{ARRAY_FREEZE, TARGET_DELETED};
 use super::{Fault, Interruption, Struck};
@@ -14,7 +19,7 @@ use crate::nemesis::schedule::Step;
 use crate::nemesis::world::{OBEYS_WITHIN, World};
 
 /// The schedule of a seed depends on this order.
-pub const ALL: [Fault; 9] = [
+pub const ALL: [Fault; 10] = [
     SERVER_POWER_CUT,
     SERVER_CUT_OFF,
     SERVER_HANG,
@@ -24,6 +29,7 @@ pub const ALL: [Fault; 9] = [
     QUORUM_LOSS,
     ARRAY_FREEZE,
     TARGET_DELETED,
+    VOLUME_SWAPPED,
 ];
 
 /// Added to the random duration of a generated step. A spare gets 35 s after the server counts as lost.
@@ -134,3 +140,19 @@ fn signal_service(world: &World, signal: Signal, selects: fn(&DatabaseProcess) -
         Ok(struck)
     })
 }
+
+pub const VOLUME_SWAPPED: Fault = Fault {
+    name: "volume-swapped",
+    means: "the array restarts with a blank volume in the place of the database's, and nothing may be written to it",
+    inflict: |world, _| {
+        let other = world.array.medium("other", LUN);
+        File::create(&other)?.set_len(world.array.medium(TARGET, LUN).metadata()?.len())?;
+        world.array.restart_without(TARGET, LUN, Some(&other))?;
+        Ok(Struck::seen("the array", Interruption::Outage))
+    },
+    heal: |world, _, _| {
+        world.array.present(TARGET, LUN)?;
+        ensure!(world.array.medium("other", LUN).metadata()?.blocks() == 0, "the database wrote to another volume");
+        Ok(())
+    },
+};

@@ -3,12 +3,13 @@
 use std::time::Duration;
 
 use rustix::process::Signal;
+use twinrail_lab::consistency::check::LUN;
 use twinrail_lab::layout::ARRAY_NAME;
 use twinrail_lab::storage::TARGET;
 
 use super::{Fault, Interruption, Struck, database};
 
-pub const ALL: [Fault; 4] = [MAJORITY_DOWN, ARRAY_DOWN, ARRAY_FREEZE, TARGET_DELETED];
+pub const ALL: [Fault; 5] = [MAJORITY_DOWN, ARRAY_DOWN, ARRAY_FREEZE, TARGET_DELETED, LUN_MISSING];
 pub const MINIMUM_HOLD: Duration = Duration::from_secs(30);
 
 pub const MAJORITY_DOWN: Fault = Fault {
@@ -38,4 +39,14 @@ pub const TARGET_DELETED: Fault = Fault {
         Ok(Struck::seen("the array", Interruption::Outage))
     },
     heal: |world, _, _| world.array.restore_target(TARGET),
+};
+
+pub const LUN_MISSING: Fault = Fault {
+    name: "lun-missing",
+    means: "the array restarts, and admits logins 30 s before it presents the LUN",
+    inflict: |world, _| {
+        world.array.restart_without(TARGET, LUN, None)?;
+        Ok(Struck::seen("the array", Interruption::Outage))
+    },
+    heal: |world, _, _| world.array.present(TARGET, LUN),
 };

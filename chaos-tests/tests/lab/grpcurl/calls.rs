@@ -137,6 +137,7 @@ pub const CALLS: &[Call] = &[
     refuses("ServerService/EvacuateServer", r#"{"name": "servers/s2"}"#, &["no spare server"]),
     answers("ProfileService/UpdateProfile", r#"{"profile": {"name": "profiles/db-1", "spareLabels": {"rack": "r1"}}}"#, &[("/profile/spareLabels/rack", r#""r1""#), ("/profile/template", r#""templates/db""#)]),
     refuses("ProfileService/UpdateProfile", r#"{"profile": {"name": "profiles/db-1", "service": "/bin/sh"}}"#, &["BadRequest", "profile.service"]),
+    refuses("ProfileService/AcceptVolume", r#"{"name": "profiles/db-1", "mount": "x"}"#, &["has no mount"]),
     refuses("ProfileService/RestartProfile", r#"{"name": "profiles/db-1"}"#, &["has no service"]),
     refuses("ProfileService/UpdateProfile", r#"{"profile": {"name": "profiles/db-1", "maxRestarts": 101}}"#, &["BadRequest", "profile.max_restarts"]),
     answers("ProfileService/CreateProfile", r#"{"profileId": "job", "profile": {"service": "web", "onFailure": "ON_FAILURE_MOVE"}}"#, &[("/profile/onFailure", r#""ON_FAILURE_MOVE""#)]),

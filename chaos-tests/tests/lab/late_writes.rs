@@ -1,0 +1,85 @@
+//! A home hangs with a write in its TCP queue, and the next home cannot reach that controller to end the session.
+
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use anyhow::Result;
+use twinrail_lab::array::{Array, Disk};
+use twinrail_lab::layout::{ARRAY, ARRAY_NAME};
+use twinrail_lab::peer::{nbd, qemu_io};
+use twinrail_lab::scenario::wait_until;
+use twinrail_lab::storage::{PROFILE, TARGET, VHBA, plan_disk};
+use twinrail_lab::{Lab, Layout};
+
+use crate::harness::in_lab;
+
+const WITHIN: Duration = Duration::from_secs(60);
+
+#[test]
+fn a_hung_directors_kernel_sends_no_write_after_its_lease() -> Result<()> {
+    no_write_is_late([3260, 3261].map(|port| (ARRAY, port).into()), |lab, disk| {
+        let array = Array::with_disk(lab, disk)?;
+        Ok([array.second_controller()?, array])
+    })
+}
+
+/// d1 uses the first portal, and the other directors reach only the second.
+pub fn no_write_is_late<A>(portals: [SocketAddr; 2], start: impl FnOnce(&Lab, &Disk) -> Result<A>) -> Result<()> {
+    in_lab(Layout { san: true, ..Layout::with_servers(1).short_timeouts() }, |lab| {
+        let cli = lab.start_cluster()?;
+        let [first, second] = portals.map(|portal| format!("iscsi://{portal}/{}", Array::target_name(TARGET)));
+        let disk = plan_disk(&cli, &format!("--uplink d1={first} --uplink d2={second} --uplink d3={second}"), None)?;
+        let _array = start(lab, &disk)?;
+        block(lab, "d2", "output", portals[0])?;
+        block(lab, "d3", "output", portals[0])?;
+        cli.run(&format!("profile deploy {PROFILE} --server s1"))?;
+        let export = nbd(&lab.export(&cli, disk.lun)?);
+        let server = lab.namespace("s1")?;
+        let holds = |pattern: u8| qemu_io(server, &export, &[&format!("read -P {pattern} 0 4k")]);
+        if cli.vhba(VHBA)?.home() != "d1" {
+            cli.run(&format!("vhba move {VHBA} --director d1"))?;
+        }
+        holds(0)?;
+        let remove_gate = || lab.script("d1", "tc filter del dev san0 egress");
+        remove_gate()?;
+        wait_until(WITHIN, "the gate's repair", || {
+            Ok(lab.script("d1", "tc filter show dev san0 egress")?.contains("lease_gate"))
+        })?;
+
+        overtake_a_queued_write(lab, &export, portals[0])?;
+        let before = dropped(lab)?;
+        lab.script(ARRAY_NAME, "nft delete table inet blocked")?;
+        wait_until(WITHIN, "a retransmission", || Ok(dropped(lab)? > before))?;
+        holds(2)?;
+
+        // The control: only the gate holds the write back.
+        remove_gate()?;
+        wait_until(WITHIN, "the old write to arrive without the gate", || Ok(holds(1).is_ok()))?;
+        lab.resume("d1")
+    })
+}
+
+/// Leaves the pattern 1 in the queue of d1, which hangs, and the pattern 2 on the disk.
+fn overtake_a_queued_write(lab: &Lab, export: &str, portal: SocketAddr) -> Result<()> {
+    let server = lab.namespace("s1")?;
+    block(lab, ARRAY_NAME, "input", portal)?;
+    std::thread::scope(|scope| {
+        let writes = scope.spawn(|| qemu_io(server, export, &["write -P 1 0 4k", "write -P 2 0 4k", "flush"]));
+        let queued = format!("ss -Htn dst {portal} | awk '$3 >= 4096'");
+        wait_until(WITHIN, "the write to be queued", || Ok(!lab.script("d1", &queued)?.trim().is_empty()))?;
+        lab.pause("d1")?;
+        writes.join().expect("the thread does not panic")
+    })
+}
+
+fn block(lab: &Lab, machine: &str, hook: &str, portal: SocketAddr) -> Result<()> {
+    let rule = format!("ip daddr {} tcp dport {} drop", portal.ip(), portal.port());
+    let table = format!("table inet blocked {{ chain c {{ type filter hook {hook} priority 0; {rule}; }}; }}");
+    lab.script(machine, &format!("nft '{table}'")).map(drop)
+}
+
+/// The number of packets that the gate of d1 has dropped.
+fn dropped(lab: &Lab) -> Result<u64> {
+    let qdiscs: Vec<serde_json::Value> = serde_json::from_str(&lab.script("d1", "tc -s -j qdisc show dev san0")?)?;
+    Ok(qdiscs.iter().filter_map(|qdisc| qdisc["drops"].as_u64()).sum())
+}
