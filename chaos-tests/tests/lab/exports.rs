@@ -10,6 +10,12 @@ use twinrail_lab::{Lab, Layout, remnants};
 
 const SEEDS: u8 = 12;
 const CHANGES: usize = 25;
+/// A history that once failed: the router has the whole pool, and sorts after its client.
+const FOUND: [&str; 3] = [
+    "pool update i99 --ip-range 10.0.99.1-10.0.99.1/24",
+    "profile create router --template updating99",
+    "profile create app --vnic e0,lan=l99,mac-pool=m99,address=10.0.99.9/24,route=default@10.0.99.1",
+];
 
 #[test]
 fn every_export_applies_to_an_empty_cluster() -> Result<()> {
@@ -17,6 +23,8 @@ fn every_export_applies_to_an_empty_cluster() -> Result<()> {
     let exported = Lab::with(Layout::one_director(0), |lab| {
         let cli = lab.start_cluster()?;
         let mut accepted = 0;
+        cli.run_all(beginning(99))?;
+        cli.run_all(FOUND)?;
         for seed in 0..SEEDS {
             cli.run_all(beginning(seed))?;
             let mut random = SmallRng::seed_from_u64(seed.into());
@@ -43,7 +51,7 @@ fn beginning(seed: u8) -> [String; 5] {
     [
         format!("lan create l{seed} --port lan{seed}"),
         format!("pool create m{seed} --mac-range 02:54:57:00:{seed:02x}:01-02:54:57:00:{seed:02x}:08"),
-        format!("pool create i{seed} --ip-range 10.0.{seed}.1-10.0.{seed}.4/24"),
+        format!("pool create i{seed} --ip-range 10.0.{seed}.1-10.0.{seed}.3/24"),
         format!("template create initial{seed} --vnic e0,lan=l{seed},mac-pool=m{seed},ip-pool=i{seed}"),
         format!(
             "template create updating{seed} --mode updating --vnic e0,lan=l{seed},mac-pool=m{seed},ip-pool=i{seed}"

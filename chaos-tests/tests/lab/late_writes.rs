@@ -9,7 +9,7 @@ use twinrail_lab::layout::{ARRAY, ARRAY_NAME};
 use twinrail_lab::peer::{nbd, qemu_io};
 use twinrail_lab::scenario::wait_until;
 use twinrail_lab::storage::{PROFILE, TARGET, VHBA, plan_disk};
-use twinrail_lab::{Lab, Layout};
+use twinrail_lab::{Cli, Lab, Layout};
 
 use crate::harness::in_lab;
 
@@ -37,7 +37,7 @@ pub fn no_write_is_late<A>(portals: [SocketAddr; 2], start: impl FnOnce(&Lab, &D
         let server = lab.namespace("s1")?;
         let holds = |pattern: u8| qemu_io(server, &export, &[&format!("read -P {pattern} 0 4k")]);
         if cli.vhba(VHBA)?.home() != "d1" {
-            cli.run(&format!("vhba move {VHBA} --director d1"))?;
+            cli.run(&format!("vhba move {VHBA} --to d1 --wait"))?;
         }
         holds(0)?;
         let remove_gate = || lab.script("d1", "tc filter del dev san0 egress");
@@ -55,8 +55,26 @@ pub fn no_write_is_late<A>(portals: [SocketAddr; 2], start: impl FnOnce(&Lab, &D
         // The control: only the gate holds the write back.
         remove_gate()?;
         wait_until(WITHIN, "the old write to arrive without the gate", || Ok(holds(1).is_ok()))?;
-        lab.resume("d1")
+        without_a_gate_the_takeover_waits(lab, &cli)?;
+        qemu_io(lab.namespace("s1")?, &export, &["write 0 4k"])
     })
+}
+
+/// Begins while d1 is paused.
+fn without_a_gate_the_takeover_waits(lab: &mut Lab, cli: &Cli) -> Result<()> {
+    let of_d2 = lab.cli("d2")?;
+    lab.script("d1", "tc qdisc del dev san0 clsact; tc qdisc add dev san0 ingress")?;
+    lab.resume("d1")?;
+    wait_until(WITHIN, "the move back to d1", || Ok(cli.run(&format!("vhba move {VHBA} --to d1 --wait")).is_ok()))?;
+    for director in ["d2", "d3"] {
+        lab.cli(director)?
+            .wait_until("cluster show", WITHIN, |cluster| cluster["directors"].to_string().contains("NO_LEASE_GATE"))?;
+    }
+    lab.power_cut("d1")?;
+    of_d2.wait_for_vhba(VHBA, WITHIN, |vhba| {
+        vhba.session.iter().any(|session| session.problem.contains("confirm-off d1"))
+    })?;
+    of_d2.run("director confirm-off d1").map(drop)
 }
 
 /// Leaves the pattern 1 in the queue of d1, which hangs, and the pattern 2 on the disk.

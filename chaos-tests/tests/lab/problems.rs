@@ -1,6 +1,7 @@
 //! Outages appear in the list of problems, on every director, and leave it when they end.
 
 use std::path::Path;
+use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use serde_json::{Value, json};
@@ -15,6 +16,8 @@ fn a_deleted_target_and_a_failed_service_are_outages() -> Result<()> {
     for_sites_in(monitored(1), |lab, cli, array| {
         let site = Site::create(cli, array, "shop")?.format()?;
         cli.run("profile deploy shop --server s1")?;
+        // Without supervision, a process that ends sooner counts as a helper.
+        let established_at = Instant::now() + Duration::from_secs(30);
         let write = format!("while sleep 0.5; do date > {0}/now; sync {0}/now; done", site.directory(lab, "s1"));
         let writer = lab.spawn("s1", "writer", Path::new("sh"), &["-c", &write])?;
         array.withdraw_target("shop")?;
@@ -25,6 +28,7 @@ fn a_deleted_target_and_a_failed_service_are_outages() -> Result<()> {
 
         array.restore_target("shop")?;
         drop(writer);
+        std::thread::sleep(established_at.saturating_duration_since(Instant::now()));
         lab.script("s1", &format!("kill $(cat {}/s1/disks/shop.pid)", lab.run_dir().display()))?;
         only_outage(cli, "SERVICE_FAILED")?;
         cli.run("profile start shop")?;

@@ -35,18 +35,20 @@ fn a_mount_waits_for_its_volume_until_another_is_accepted() -> Result<()> {
         cli.must_fail("profile deploy shop --server s2", "accept-volume")?;
         is_critical(cli, "REASON_VOLUME_CHANGED")?;
         ensure!(std::fs::read(&snapshot)? == untouched, "a write reached the other volume");
-        cli.run("profile accept-volume shop data")?;
-        site.wait_for_starts(lab, &["s2"])?;
+        array.present("shop", 1)?;
+        site.wait_for_starts(lab, &["s1", "synced", "synced", "s2"])?;
+        runs_on(cli, "s2")?;
 
         // Accepting a volume under a mounted file system discards the writes for the previous one.
-        array.withdraw_target("shop")?;
+        array.restart_without("shop", 1, Some(&snapshot))?;
         lab.script("s2", &format!("echo discarded >> {}/starts", site.directory(lab, "s2")))?;
-        array.restore_target("shop")?;
         reports(cli, "REASON_VOLUME_CHANGED")?;
+        let plan = cli.json("profile undeploy shop --force --dry-run")?.to_string();
+        ensure!(plan.contains("including closed files"), "{plan}");
         cli.run("profile accept-volume shop data")?;
-        site.wait_for_starts(lab, &["s1", "synced", "synced", "s2"])?;
+        site.wait_for_starts(lab, &["s2"])?;
         cli.run("profile undeploy shop")?;
-        site.check_disk()
+        Site { medium: snapshot, ..site }.check_disk()
     })
 }
 

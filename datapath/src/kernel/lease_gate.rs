@@ -13,7 +13,7 @@ use std::{fmt, io};
 use aya::maps::{HashMap, MapData, SkStorage};
 use aya::programs::SchedClassifier;
 use aya::{Ebpf, include_bytes_aligned};
-use twinrail_datapath_sys::{Hook, attach_classifier, device_towards, has_classifier, monotonic_ns};
+use twinrail_datapath_sys::{Hook, attach_classifier, detach_classifier, device_towards, has_classifier, monotonic_ns};
 use twinrail_proto::domain::Wwn;
 
 use super::lock;
@@ -121,6 +121,10 @@ impl LeaseGate {
     fn attach(&self, device: i32) -> io::Result<()> {
         let program = self.loaded.program(PROGRAM).and_then(|program| program.fd().ok()).expect("it is loaded");
         attach_classifier(device, Hook::Egress, self.priority, "twinrail lease_gate", program.as_fd())?;
+        // The older `ingress` qdisc accepts a filter for the egress, but runs it on the ingress.
+        if detach_classifier(device, Hook::Ingress, self.priority).is_ok() {
+            return Err(io::Error::other("the device has an `ingress` qdisc; replace that with `clsact`"));
+        }
         lock(&self.devices).insert(device);
         Ok(())
     }

@@ -86,7 +86,10 @@ fn graces(state: &State, profile: &Profile, server: &Name) -> Graces {
         let possible = state.possible_grace_at(&director.value, grace);
         directors.extend((!possible.is_none()).then(|| (name.clone(), possible.duration())));
     }
-    Graces { directors, server_is_off: state.servers_off().contains_key(server) }
+    // While a replaced machine has profiles, a confirmation is about that machine and not about the new one.
+    let is_on_new_machine =
+        state.has_former_machine(server) && profile.binding.iter().any(|binding| binding.former_machine.is_none());
+    Graces { directors, server_is_off: state.servers_off().contains_key(server) && !is_on_new_machine }
 }
 
 impl World {

@@ -102,6 +102,9 @@ impl State {
         match operation {
             Operation::ConfirmOff { machine } => self.confirm_off(machine, changes.revision),
             Operation::SettleGrace { directors, servers } => self.record.grace.settle(directors, servers),
+            Operation::CompleteRelease { profile, from, .. } if self.is_last_on_former_machine(profile, from) => {
+                self.record.grace.servers_off.remove(from);
+            }
             _ => {}
         }
         let record = &mut self.record.grace;
@@ -114,6 +117,13 @@ impl State {
         if *record != before {
             record.revision = changes.revision;
         }
+    }
+
+    /// The confirmation for a replaced machine ends with its last release, so that it never counts for the new machine.
+    fn is_last_on_former_machine(&self, profile: &Name, server: &Name) -> bool {
+        let is_there =
+            |profile: &&Profile| profile.binding.as_ref().is_some_and(|binding| binding.former_machine.is_some());
+        self.profiles_on(server).filter(is_there).map(|profile| &profile.name).eq([profile])
     }
 
     fn note_reductions(&mut self, changes: &Changes) {

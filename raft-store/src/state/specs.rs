@@ -51,6 +51,9 @@ pub struct ProfileSpec {
     /// Specific WWNs for the template's vHBAs, as (WWPN, WWNN). They must come from pools.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub template_wwns: BTreeMap<Name, (Wwn, Wwn)>,
+    /// Specific IP addresses for the template's vNICs.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub template_addresses: BTreeMap<Name, Vec<HostAddress>>,
     /// Merged into the template's application.
     #[serde(default, skip_serializing_if = "Application::is_empty")]
     pub application: Application,

@@ -277,5 +277,9 @@ fn a_profile_is_released_only_if_another_machine_takes_the_servers_name() {
         cluster.run(&format!("attach s1 {machine} 10.9.0.1 10.9.0.2"));
         let binding = profile(&cluster, "a").binding.as_ref().unwrap();
         assert_eq!([binding.phase != BindingPhase::Active, binding.former_machine.is_some()], [is_released; 2]);
+        if is_released {
+            cluster.run("confirm-off servers/s1\ncomplete a s1");
+            assert!(cluster.state.servers_off().is_empty(), "the confirmation must not count for the new machine");
+        }
     }
 }

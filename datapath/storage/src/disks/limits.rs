@@ -30,3 +30,6 @@ pub const IN_FLIGHT_PER_MBPS: u64 = 125_000;
 
 /// The pause before an application's SCSI command is repeated.
 pub const REPEAT_AFTER: Nanos = 10_000_000;
+
+/// A volume with a local name is identified again after this time, before an idle vHBA sends it a request.
+pub const IDENTIFY_AGAIN: Nanos = 1_000_000_000;

@@ -184,8 +184,9 @@ impl Thread {
         self.shared.tell_counts(Counts { replayed, ..self.engine.counts() });
         if self.engine.take_changed() {
             let rdma_failure = self.rails.rdma_failure().unwrap_or_default().to_owned();
-            self.shared.tell(self.engine.disks(), Path { rdma_failure, ..self.engine.path() });
-            (self.changed)();
+            if self.shared.tell(self.engine.disks(), Path { rdma_failure, ..self.engine.path() }) {
+                (self.changed)();
+            }
         }
         if self.engine.has_ended(now) {
             self.shared.tell_quiet();

@@ -165,9 +165,12 @@ impl Shared {
         lock(&self.told).counts = counts;
     }
 
-    pub fn tell(&self, disks: BTreeMap<u16, DiskState>, path: Path) {
+    /// Returns whether anything has changed.
+    pub fn tell(&self, disks: BTreeMap<u16, DiskState>, path: Path) -> bool {
         let mut told = lock(&self.told);
+        let has_changed = told.disks != disks || told.path != path;
         (told.disks, told.path) = (disks, path);
+        has_changed
     }
 
     pub fn tell_quiet(&self) {

@@ -52,7 +52,7 @@ use twinrail_common::clock;
 use twinrail_common::config::{ApplicationConfig, ServerConfig};
 use twinrail_common::status::reason::problem;
 use twinrail_failover::spares::Defined;
-use twinrail_proto::domain::{AdapterId, Name};
+use twinrail_proto::domain::{AdapterId, MountSource, Name};
 use twinrail_proto::grpc::convert::{write_address_claims, write_disk_claims, write_volumes};
 use twinrail_proto::grpc::internal::v1::{ApplicationReport, DefinedApplication};
 use twinrail_proto::grpc::v1::{ApplicationState, ApplicationStatus, Problem, Reason};
@@ -102,6 +102,8 @@ pub struct Shared {
     rails: Mutex<Vec<IpAddr>>,
     /// The profile that uses each exclusive application.
     users: Mutex<BTreeMap<Name, Name>>,
+    /// By profile: see [`volumes::kept_luns`].
+    awaited_disks: Mutex<BTreeMap<Name, Vec<MountSource>>>,
     pub permits: Permits,
     /// The driver of the watchdog. Empty if there is none.
     pub watchdog: Mutex<String>,
@@ -126,6 +128,7 @@ impl Applications {
             watchdog: Mutex::default(),
             rails: Mutex::default(),
             users: Mutex::default(),
+            awaited_disks: Mutex::default(),
             shutdown: watch::Sender::default(),
             problems: Mutex::default(),
             news: Notify::new(),
@@ -170,7 +173,8 @@ impl Applications {
     }
 
     pub fn kept_luns(&self, profile: &Name, adapter: AdapterId) -> BTreeSet<u16> {
-        self.plans.get(profile).map(|assigned| volumes::kept_luns(assigned, adapter)).unwrap_or_default()
+        let awaited = self.shared.awaited_disks.lock().get(profile).cloned().unwrap_or_default();
+        self.plans.get(profile).map(|assigned| volumes::kept_luns(assigned, &awaited, adapter)).unwrap_or_default()
     }
 
     pub fn assign(&mut self, plans: Plans, rails: Vec<IpAddr>) {
@@ -328,6 +332,12 @@ impl Shared {
         let before = self.problems.lock().insert(source.to_owned(), problems.clone()).unwrap_or_default();
         problems.iter().filter(|problem| !before.contains(problem)).for_each(|new| tracing::warn!("{}", new.text));
         if before != problems {
+            self.news.notify_one();
+        }
+    }
+
+    fn set_awaited_disks(&self, profile: &Name, sources: Vec<MountSource>) {
+        if self.awaited_disks.lock().insert(profile.clone(), sources.clone()) != Some(sources) {
             self.news.notify_one();
         }
     }

@@ -14,7 +14,7 @@ use twinrail_common::config::ApplicationConfig;
 use twinrail_common::status::reason::problem;
 use twinrail_datapath::interface_index;
 use twinrail_failover::Moment;
-use twinrail_proto::domain::Name;
+use twinrail_proto::domain::{MountSource, Name};
 use twinrail_proto::grpc::v1::{Problem, Reason};
 
 use super::address_keeper::AddressKeeper;
@@ -158,6 +158,10 @@ impl Setup {
         if std::mem::take(&mut self.had_processes) {
             self.save_or_warn();
         }
+    }
+
+    pub fn mount_sources(&self) -> impl Iterator<Item = MountSource> {
+        self.mounts.values().map(|mounted| mounted.disk.source())
     }
 
     /// The block devices of the mounts.

@@ -9,8 +9,8 @@ use twinrail_common::status::reason::problem;
 use twinrail_proto::domain::{AdapterId, MountSource, Name, Volume};
 use twinrail_proto::grpc::v1::{Problem, Reason};
 
-use super::mounts::Mounted;
-use super::plan::{Assigned, Devices, Disk, Granted, Node, Plan};
+use super::mounts::{Mounted, probe_disks};
+use super::plan::{Assigned, Devices, Disk, Node, Plan};
 
 /// Whether the LUN can still be the mounted volume.
 pub fn is_on(mounted: &Mounted, node: &Node) -> bool {
@@ -33,11 +33,13 @@ fn is_same(recorded: &str, found: &str) -> bool {
 }
 
 /// Runs before the disks are read, so that a blank volume is not taken for one that needs to be formatted.
-pub fn check_luns(plan: &Plan, devices: &Devices, recorded: &[Volume]) -> Result<(), Problem> {
+pub async fn check_luns(plan: &Plan, devices: &Devices, recorded: &[Volume]) -> Result<(), Problem> {
     for (mount, disk) in &plan.mounts {
         if let Some((name, node)) = name_of(disk.source(), recorded).zip(devices.nodes.get(mount))
             && !is_same(name, &lun_name(node))
         {
+            // The device daemon notices the right volume's return only when the disk is used.
+            _ = probe_disks(std::slice::from_ref(&node.path)).await;
             return Err(changed(mount, disk, name, &lun_name(node)));
         }
     }
@@ -59,18 +61,22 @@ pub fn unrecorded(mounts: &BTreeMap<Name, Mounted>, recorded: &[Volume]) -> Resu
     Ok(unrecorded)
 }
 
-/// The LUNs of a vHBA whose disks the device daemon must neither remove nor replace.
-pub fn kept_luns(Assigned { plan, granted, .. }: &Assigned, adapter: AdapterId) -> BTreeSet<u16> {
+/// The LUNs of a vHBA that the device daemon must wait for. `awaited` has the sources that are mounted on this server, or
+/// have no device. Any other disk may be the wrong volume, and must give way to the right one.
+pub fn kept_luns(
+    Assigned { plan, granted, .. }: &Assigned,
+    awaited: &[MountSource],
+    adapter: AdapterId,
+) -> BTreeSet<u16> {
+    let recorded = granted.as_ref().and_then(|granted| granted.volumes.as_deref()).unwrap_or_default();
+    let is_accepted = |source: &MountSource| {
+        recorded.iter().any(|volume| volume.source.is_same_lun(*source) && volume.name.is_none())
+    };
     let sources = plan.mounts.values().map(Disk::source).filter(|source| source.adapter == adapter);
-    let kept = sources.filter(|source| granted.as_ref().is_none_or(|granted| is_kept(*source, granted)));
-    kept.flat_map(|source| source.lun.try_into()).collect()
-}
-
-/// Before the upgrade to 0.5 is finalised, only the claims show that the profile has mounted its disks.
-fn is_kept(source: MountSource, granted: &Granted) -> bool {
-    let volumes = granted.volumes.as_deref().unwrap_or_default();
-    let is_recorded = volumes.iter().any(|volume| volume.source.is_same_lun(source) && volume.name.is_some());
-    is_recorded || volumes.is_empty() && !granted.claims.disks.is_empty()
+    sources
+        .filter(|source| awaited.contains(source) && !is_accepted(source))
+        .flat_map(|source| source.lun.try_into())
+        .collect()
 }
 
 fn name_of(source: MountSource, recorded: &[Volume]) -> Option<&str> {
@@ -78,12 +84,18 @@ fn name_of(source: MountSource, recorded: &[Volume]) -> Option<&str> {
 }
 
 fn changed(mount: &Name, disk: &Disk, recorded: &str, found: &str) -> Problem {
+    let [recorded, found] = [recorded, found].map(describe);
     let text = format!(
-        "LUN {} is now the volume {found}, but mount {mount} has used {recorded}. Map that volume again, or run \
-         `twinrail profile accept-volume PROFILE {mount}`",
+        "LUN {} is now the volume {found}, but mount {mount} has used {recorded}. Map that volume again, or accept \
+         this one with `twinrail profile accept-volume`",
         disk.lun
     );
     problem(Reason::VolumeChanged, text)
+}
+
+fn describe(name: &str) -> String {
+    let parts = name.split('/').zip(["", "UUID ", "fingerprint "]).filter(|(part, _)| !part.is_empty());
+    format!("[{}]", parts.map(|(part, label)| format!("{label}{part}")).collect::<Vec<_>>().join(", "))
 }
 
 #[cfg(test)]
@@ -104,23 +116,6 @@ mod tests {
             ("naa.31/a", "/b", false),
         ] {
             assert_eq!(is_same(recorded, found), expected, "{recorded} and {found}");
-        }
-    }
-
-    #[test]
-    fn a_disk_is_kept_from_its_first_mount_until_another_volume_is_accepted() {
-        let source = MountSource { adapter: AdapterId(1), lun: 1, partition: 0 };
-        let record = |name: Option<&str>| Some(vec![Volume { source, name: name.map(str::to_owned) }]);
-        for (volumes, is_claimed, expected) in [
-            (None, false, false),
-            (None, true, true),
-            (Some(Vec::new()), true, true),
-            (record(Some("naa.61")), false, true),
-            (record(None), true, false),
-        ] {
-            let mut granted = Granted { volumes, ..Granted::default() };
-            granted.claims.disks.extend(is_claimed.then(|| "naa.61".to_owned()));
-            assert_eq!(is_kept(source, &granted), expected, "{granted:?}");
         }
     }
 }

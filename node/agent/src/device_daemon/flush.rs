@@ -8,6 +8,7 @@ use std::time::Duration;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};
 use twinrail_proto::grpc::internal::v1::HolderReport;
+use twinrail_proto::grpc::v1::Reason;
 
 use super::socket::{ANSWERS_WITHIN, Connection};
 use crate::vhba::{FLUSH_WITHOUT_DIRECTOR, usage};
@@ -35,11 +36,14 @@ pub(super) async fn flush_disks(connection: &mut Connection) -> Vec<String> {
             },
             () = sleep(CHECK_INTERVAL) => {}
         }
-        if pending.values().any(|&adapter| is_served(&report, adapter)) {
+        if pending.iter().any(|(device, &adapter)| is_served(&report, adapter) && !lacks_volume(&report, device)) {
             last_served = Instant::now();
         }
     }
-    failures.extend(pending.keys().map(|device| format!("{device}: no director serves it")));
+    let cause = |device| {
+        if lacks_volume(&report, device) { "the SAN does not present its volume" } else { "no director serves it" }
+    };
+    failures.extend(pending.keys().map(|device| format!("{device}: {}", cause(device))));
     failures
 }
 
@@ -52,4 +56,9 @@ fn device_nodes(report: &HolderReport) -> BTreeMap<String, u32> {
 fn is_served(report: &HolderReport, adapter: u32) -> bool {
     let mut paths = report.vhbas.iter().filter(|it| it.adapter == adapter).filter_map(|it| it.vhba.as_ref());
     paths.any(|path| !path.director.is_empty())
+}
+
+fn lacks_volume(report: &HolderReport, device: &str) -> bool {
+    let mut luns = report.vhbas.iter().flat_map(|vhba| &vhba.luns).filter(|lun| lun.device == device);
+    luns.any(|lun| matches!(lun.reason(), Reason::LunMissing | Reason::VolumeChanged))
 }

@@ -117,25 +117,29 @@ impl Nodes {
     }
 
     /// Flushes the device nodes of the selected LUNs. Returns false if it stopped waiting because no director serves
-    /// the vHBA; the writes are then still pending.
+    /// the vHBA, or the SAN lacks their volumes; the writes are then still pending.
     pub fn flush(&self, selected: impl Fn(u16) -> bool, vhba: &Vhba) -> bool {
-        let (running, finished) = mpsc::channel::<()>();
+        let (running, finished) = mpsc::channel();
+        let mut pending: Vec<u16> = self.devices.keys().copied().filter(|lun| selected(*lun)).collect();
         for (&lun, node) in self.devices.iter().filter(|(lun, _)| selected(**lun)) {
             let (device, running) = (node.device.clone(), running.clone());
             let warn = move |error| tracing::warn!(lun, %error, "cannot flush a device node before removing it");
             let flush = move || {
                 usage::flush_for_removal(&device).unwrap_or_else(warn);
-                drop(running);
+                _ = running.send(lun);
             };
             std::thread::Builder::new().name("vhba-flush".into()).spawn(flush).map_or_else(warn, drop);
         }
         drop(running);
         let mut last_served = Instant::now();
-        while finished.recv_timeout(CHECK_INTERVAL) == Err(RecvTimeoutError::Timeout) {
-            if vhba.path().attached.is_some() {
+        while let next @ (Ok(_) | Err(RecvTimeoutError::Timeout)) = finished.recv_timeout(CHECK_INTERVAL) {
+            pending.retain(|lun| Ok(*lun) != next);
+            let disks = vhba.disks();
+            let has_volume = |lun| disks.get(lun).is_none_or(|disk| disk.outage.is_none());
+            if pending.is_empty() || vhba.path().attached.is_some() && pending.iter().any(has_volume) {
                 last_served = Instant::now();
             } else if last_served.elapsed() >= FLUSH_WITHOUT_DIRECTOR {
-                tracing::warn!(directory = ?self.folder, "cannot flush device nodes: no director serves the vHBA");
+                tracing::warn!(directory = ?self.folder, "cannot flush device nodes: no director serves the vHBA, or the LUN is missing");
                 return false;
             }
         }

@@ -75,6 +75,11 @@ fn create(context: &Context<'_>, profile: &Profile, edits: &mut Edits) {
         let (wwpn, wwnn) = (it.wwpn?.to_string(), it.wwnn?.to_string());
         Some((name.to_string(), v1::FixedWwns { wwpn, wwnn }))
     });
+    // The pool may have no other address to give first. A later call sets them again, for directors before 0.5.
+    let addresses = ruled.vnic.iter().flatten().filter_map(|(name, _)| {
+        let addresses = context.wanted.vnic.as_ref()?.get(name)?.address.as_ref()?;
+        Some((name.to_string(), v1::AddressList { addresses: addresses.iter().map(ToString::to_string).collect() }))
+    });
     match own.message() {
         Ok(message) => edits.calls.push(Call::CreateProfile(Box::new(v1::CreateProfileRequest {
             profile_id: context.name.to_string(),
@@ -82,6 +87,7 @@ fn create(context: &Context<'_>, profile: &Profile, edits: &mut Edits) {
             listed_only: context.is_listed_only(),
             template_macs: macs.collect(),
             template_wwns: wwns.collect(),
+            template_addresses: addresses.collect(),
             ..Default::default()
         }))),
         Err(problem) => edits.problems.push(problem),

@@ -86,6 +86,16 @@ impl Cluster {
             all.push(self.on_adapter(*adapter, server, *reason, text, false));
         }
         all.extend(self.findings(server, answer.findings));
+        for adapter in vhbas().filter(|_| force) {
+            let luns = self.vhba(server, adapter).unwrap_or_default().luns;
+            for lun in luns.iter().filter(|lun| matches!(lun.reason(), Reason::LunMissing | Reason::VolumeChanged)) {
+                let text = format!(
+                    "LUN {} lacks its volume, so the writes that wait for it are lost, including closed files",
+                    lun.lun
+                );
+                all.push(self.on_adapter(adapter, server, lun.reason(), &text, false));
+            }
+        }
         if let Some(cause) = unknown {
             let text = format!("cannot check whether its disks are in use, or flush them: {cause}");
             all.extend(vhbas().map(|it| self.on_adapter(it, server, Reason::DiskUseUnknown, &text, blocking)));

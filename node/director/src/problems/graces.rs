@@ -56,9 +56,13 @@ pub(super) fn check_releases(state: &State, observed: &Observed, findings: &mut 
         let (Some(binding), Some(longest)) = (&profile.binding, directors.values().max()) else { continue };
         let server = &binding.server;
         let directors = directors.keys().map(Name::as_str).collect::<Vec<_>>().join(" or ");
+        let (change, machine) = match binding.former_machine {
+            Some(_) => ("replacement of", "its previous machine"),
+            None => ("move from", "the server"),
+        };
         let text = format!(
-            "the move from server {server} waits for up to {}, because the server is silent, and director {directors} may \
-             still be serving it during the quorum grace. If you know that the server or the directors are powered off, `twinrail server \
+            "the {change} server {server} waits for up to {}, because {machine} is silent, and director {directors} may \
+             still be serving it during the quorum grace. If you know that {machine} or the directors are powered off, `twinrail server \
              confirm-off {server}` or `twinrail director confirm-off` ends the wait",
             roughly(*longest)
         );

@@ -36,6 +36,10 @@ pub(super) fn create(draft: &mut Draft<'_>, name: &Name, spec: &ProfileSpec) -> 
     for (adapter, vnic) in template.iter().flat_map(|template| &template.vnics) {
         vnics::add_from_template(draft, name, adapter, vnic, spec.template_macs.get(adapter).copied())?;
     }
+    for (adapter, addresses) in &spec.template_addresses {
+        let unknown = || invalid(&format!("template_addresses[{adapter}]"), "the template has no vNIC of this name");
+        draft.edit::<Profile>(name)?.vnics.get_mut(adapter).ok_or_else(unknown)?.addresses.clone_from(addresses);
+    }
     for (adapter, vhba) in template.iter().flat_map(|template| &template.vhbas) {
         vhbas::add_from_template(draft, name, adapter, vhba, spec.template_wwns.get(adapter).copied())?;
     }

@@ -153,13 +153,15 @@ levels! {
     TemplateMode { Self::Initial | Self::Updating => RELEASE_0_1 }
     ProfileSpec {
         Self {
-            template: _, vnics, vhbas, listed_only, template_macs, template_wwns, application, description,
+            template: _, vnics, vhbas, listed_only, template_macs, template_wwns, template_addresses, application,
+            description,
         } => highest([
             description.level(),
             vnics.level(),
             vhbas.level(),
             Vocabulary::TAKES_BACK.when(*listed_only || !template_macs.is_empty() || !template_wwns.is_empty()),
             template_wwns.level(),
+            Vocabulary::RELEASE_0_5.when(!template_addresses.is_empty()),
             application.level(),
         ])
     }

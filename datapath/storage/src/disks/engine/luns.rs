@@ -43,6 +43,19 @@ impl<T> Engine<T> {
         self.rescan();
     }
 
+    /// tgt gives no unit attention for a LUN that it replaces during a session. A busy vHBA notices that the LUN is
+    /// missing in between, but an idle one must ask.
+    pub(super) fn identify_if_idle(&mut self, now: Nanos) {
+        let is_idle = self.sent.is_empty() && self.discovery.is_none() && self.attachment.is_some();
+        if is_idle && now >= self.discovered_at + limits::IDENTIFY_AGAIN {
+            self.discovered_at = now;
+            for disk in self.disks.values_mut().filter(|disk| !disk.unit.is_named_for_good()) {
+                disk.doubt(now);
+                self.due = Due::Now;
+            }
+        }
+    }
+
     pub(super) fn begin_discovery(&mut self, now: Nanos) {
         if !self.has_work() {
             self.discovery = None;
@@ -95,6 +108,7 @@ impl<T> Engine<T> {
         }
         if let Some(outcome) = discovery.outcome() {
             self.discovery = None;
+            self.discovered_at = now;
             self.discovered(outcome, now);
         }
     }
@@ -192,6 +206,7 @@ impl<T> Engine<T> {
 
 fn describe(unit: &Unit) -> String {
     let facts = &unit.facts;
-    let name = format!("{} {}", unit.identity, unit.fingerprint);
-    format!("{} ({}, {} blocks of {} bytes)", name.trim(), unit.product, facts.blocks, facts.block_length)
+    let fingerprint =
+        if unit.fingerprint.is_empty() { String::new() } else { format!(", fingerprint {}", unit.fingerprint) };
+    format!("[{}{fingerprint}, {} blocks of {} bytes]", unit.identity, facts.blocks, facts.block_length)
 }

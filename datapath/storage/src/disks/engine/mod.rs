@@ -61,6 +61,8 @@ pub(super) struct Engine<T> {
     most_bytes_in_flight: u64,
     away: Away,
     discovery: Option<Discovery>,
+    /// When the LUNs were last identified.
+    discovered_at: Nanos,
     serial: u64,
     due: Due,
     problem: String,
@@ -105,6 +107,7 @@ impl<T> Engine<T> {
             most_bytes_in_flight: u64::MAX,
             away: Away { since: Some(now), fencing: None, timeouts },
             discovery: None,
+            discovered_at: now,
             serial: 0,
             due: Due::Nothing,
             problem: String::new(),
@@ -131,6 +134,7 @@ impl<T> Engine<T> {
 
     /// A client's request for this generation of a disk. If that is gone the token is dropped, and a ticket answers with an error.
     pub fn submit(&mut self, lun: u16, generation: u64, request: Request, token: T, now: Nanos) {
+        self.identify_if_idle(now);
         self.changed |= self.requested.note(&request);
         if self.requested.write {
             self.set_prepared(false, now);
@@ -144,6 +148,7 @@ impl<T> Engine<T> {
 
     /// An application's SCSI command for this generation of a disk.
     pub fn pass_through(&mut self, lun: u16, generation: u64, command: Command, completion: Completion, now: Nanos) {
+        self.identify_if_idle(now);
         if let Some(disk) = self.disks.get_mut(&lun).filter(|it| it.generation == generation) {
             disk.passthrough.submit(command, completion, now);
         }

@@ -83,6 +83,7 @@ impl Supervisor {
             Some(service) => _ = shared.claim(&service.config, &profile),
             None => shared.permits.end_use(&profile),
         }
+        shared.set_awaited_disks(&profile, setup.mount_sources().collect());
         let probes = Probes::default();
         Self {
             profile,
@@ -110,6 +111,7 @@ impl Supervisor {
             }
         }
         self.remove().await;
+        self.shared.awaited_disks.lock().remove(&self.profile);
         drop(wanted);
         self.shared.news.notify_one();
     }
@@ -163,6 +165,9 @@ impl Supervisor {
         if matches!(done, Err(Halt::Failed)) {
             self.retry_at = Instant::now() + self.pause;
         }
+        let absent = plan.mounts.iter().filter(|(name, _)| !situation.devices.nodes.contains_key(*name));
+        let awaited = self.setup.mount_sources().chain(absent.map(|(_, disk)| disk.source()));
+        self.shared.set_awaited_disks(&self.profile, awaited.collect());
         self.report_condition();
     }
 
@@ -298,6 +303,7 @@ impl Supervisor {
         }
         let recorded = granted.as_ref().and_then(|granted| granted.volumes.as_deref());
         volumes::check_luns(plan, devices, recorded.unwrap_or_default())
+            .await
             .map_err(|problem| self.fail(MOUNTS, problem))?;
         let mounts = match self.setup.examine(plan, devices, &self.mount_directory()).await {
             Ok(mounts) => mounts,
@@ -317,6 +323,7 @@ impl Supervisor {
             }
         }
         let mounted = self.setup.mount(&mounts).await;
+        self.shared.set_awaited_disks(&self.profile, self.setup.mount_sources().collect());
         self.end(MOUNTS, mounted)
     }
 

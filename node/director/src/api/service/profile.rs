@@ -3,10 +3,10 @@
 use tonic::{Request, Response, Status};
 use twinrail_proto::domain::{Name, Profile, ResourceKind, Revision};
 use twinrail_proto::grpc::convert::{
-    Path, parse_etag, parse_name, parse_optional_reference, parse_reference, read_map,
+    Path, parse_etag, parse_name, parse_optional_reference, parse_reference, read_each, read_map,
 };
 use twinrail_proto::grpc::v1;
-use twinrail_raft_store::state::{MoveStep, Operation, ProfileSpec, ServiceAction, Versioned};
+use twinrail_raft_store::state::{MoveStep, Operation, ProfileSpec, ServiceAction, Versioned, Vocabulary};
 
 use crate::api::call::{ChangeHead, Head, Reply};
 use crate::api::input::read_profile;
@@ -57,6 +57,7 @@ impl v1::profile_service_server::ProfileService for Api {
             listed_only,
             template_macs,
             template_wwns,
+            template_addresses,
             server,
             request_id,
             validate_only,
@@ -72,8 +73,19 @@ impl v1::profile_service_server::ProfileService for Api {
                 let wwpn = problems.check(&at.field("wwpn"), wwns.wwpn.parse());
                 wwpn.zip(problems.check(&at.field("wwnn"), wwns.wwnn.parse()))
             });
+            let mut template_addresses =
+                read_map(template_addresses, &Path::Root("template_addresses"), problems, |list, at, problems| {
+                    read_each(&list.addresses, &at.field("addresses"), problems)
+                })?;
+            if self.cluster.local_state().level() < Vocabulary::RELEASE_0_5 {
+                template_addresses.clear();
+            }
             let (template_macs, template_wwns) = (template_macs?, template_wwns?);
-            Some((name?, server?, ProfileSpec { listed_only, template_macs, template_wwns, ..spec? }))
+            Some((
+                name?,
+                server?,
+                ProfileSpec { listed_only, template_macs, template_wwns, template_addresses, ..spec? },
+            ))
         })?;
         let operation = Operation::CreateProfile { name: name.clone(), spec };
         let (profile, outcome) = match server {
@@ -172,7 +184,7 @@ impl v1::profile_service_server::ProfileService for Api {
         let mount = checked(|problems| problems.check(&Path::Root("mount"), Name::new(mount)))?;
         let text = format!(
             "if the LUN of mount {mount} is missing or another volume, the writes that wait for it are lost, and the \
-             application restarts"
+             application restarts on the next volume that appears there, even after this call has returned"
         );
         let operation = Operation::AcceptVolume { profile: profile.clone(), mount, if_match };
         let (profile, mut outcome) = self.change_profile(&head, profile, operation).await?;
