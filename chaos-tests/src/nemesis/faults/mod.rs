@@ -79,7 +79,7 @@ impl fmt::Debug for Fault {
 }
 
 /// The schedule of a seed depends on this order.
-pub const ALL: [Fault; 38] = [
+pub const ALL: [Fault; 39] = [
     processes::KILL,
     processes::POWER_CUT,
     processes::POWER_CUT_ALL,
@@ -118,6 +118,7 @@ pub const ALL: [Fault; 38] = [
     outages::ARRAY_DOWN,
     outages::ARRAY_FREEZE,
     outages::TARGET_DELETED,
+    outages::LUN_MISSING,
 ];
 
 /// Added to the random duration of a generated step.
