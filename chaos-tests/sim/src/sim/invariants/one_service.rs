@@ -1,7 +1,7 @@
 //! A service runs on at most one server: once it has run on a new server, it runs on no earlier one.
 //!
 //! A service without a permit is exempt on a server from which its move was forced, or that was considered off when an
-//! operator moved it. A return after a failed start counts as forced.
+//! operator moved it. A return after a failed start counts as forced, and so does the replacement of a machine.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -42,6 +42,6 @@ impl Invariant for OneService {
 
 fn forced_binding(profile: &Profile) -> Option<(Name, Revision)> {
     let binding = profile.binding.as_ref()?;
-    binding.pending.as_ref().filter(|release| release.force)?;
+    binding.pending.as_ref().filter(|release| release.force || binding.former_machine.is_some())?;
     Some((profile.name.clone(), binding.since?))
 }
