@@ -87,7 +87,7 @@ fn declined_fast_zeroing_is_not_counted_as_an_error() {
 /// The vHBA's thread reads the requests of a client that sends one at a time, and the client's own thread the others.
 #[test]
 fn clients_change_between_shallow_and_deep_queues_and_leave() {
-    let mut world = World::new(8, &[(0, "disk", SIZE)]);
+    let mut world = World::new(16, &[(0, "disk", SIZE)]);
     let vhba = world.vhba_at(1);
     let served = world.serve(&vhba, 0);
     std::thread::scope(|scope| {

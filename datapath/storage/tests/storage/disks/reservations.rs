@@ -18,7 +18,7 @@ const KEY: [u8; 8] = [0xa; 8];
 
 #[test]
 fn a_key_survives_a_failover_but_not_a_move_to_another_server() {
-    let mut world = World::new(15, &[(0, "disk", SIZE)]);
+    let mut world = World::new(17, &[(0, "disk", SIZE)]);
     world.scsi_disks = true;
     let first = world.vhba_at(1);
     let parameters = [[0; 8], KEY, [0, 0, 0, 0, APTPL, 0, 0, 0]].concat();

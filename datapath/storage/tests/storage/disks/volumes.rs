@@ -30,7 +30,7 @@ fn a_write_waits_for_its_own_volume_and_reaches_no_other() {
     let changes = [Change::Missing, Change::Replaced, Change::Restored, Change::Accepted];
     let cases = changes.into_iter().flat_map(|change| [(change, false), (change, true)]);
     std::thread::scope(|scope| {
-        for (number, (change, is_scsi)) in (100..).zip(cases) {
+        for (number, (change, is_scsi)) in (24..).zip(cases) {
             scope.spawn(move || restart_under_a_write(number, change, is_scsi));
         }
     });

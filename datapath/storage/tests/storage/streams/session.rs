@@ -7,11 +7,12 @@ use twinrail_proto::domain::{RailAddresses, Wwn};
 use twinrail_storage::san::{Identity, Report, San, Session, SessionId, Tag};
 use twinrail_storage::scsi::{Cdb, Command, Lun};
 
-/// Loopback addresses of this test alone, one of 16 of this process: every process has some of its own.
+/// Loopback addresses of this test alone, one of 32 of this process: every process has some of its own.
 pub fn addresses(test: u8, machine: u8) -> RailAddresses {
+    assert!(test < 32, "test {test} would share its addresses with another");
     let [_, _, high, low] = std::process::id().to_be_bytes();
     let on = |rail: u8| {
-        IpAddr::V4(Ipv4Addr::new(127, (test >> 3) << 7 | 64 | high & 0x3f, low, test << 5 | rail << 4 | machine))
+        IpAddr::V4(Ipv4Addr::new(127, (test >> 3) << 6 | 32 | high & 0x1f, low, test << 5 | rail << 4 | machine))
     };
     RailAddresses { a: on(0), b: on(1) }
 }
