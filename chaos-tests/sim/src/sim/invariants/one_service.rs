@@ -42,6 +42,6 @@ impl Invariant for OneService {
 
 fn forced_binding(profile: &Profile) -> Option<(Name, Revision)> {
     let binding = profile.binding.as_ref()?;
-    binding.pending.as_ref().filter(|release| release.force || binding.former_machine.is_some())?;
-    Some((profile.name.clone(), binding.since?))
+    let is_forced = binding.former_machine.is_some() || binding.pending.as_ref().is_some_and(|release| release.force);
+    is_forced.then_some((profile.name.clone(), binding.since?))
 }
