@@ -8,6 +8,8 @@ ln -sfn /proc/self/fd /dev/fd
 ln -sfn /proc/self/fd/0 /dev/stdin
 mount -t tmpfs shm /dev/shm
 mount -t devpts pts /dev/pts
+mount -t cgroup2 cgroup2 /sys/fs/cgroup
+echo +memory > /sys/fs/cgroup/cgroup.subtree_control
 mkdir -p /lib/modules
 ln -sfn "$exchange/../kernel/lib/modules/$(uname -r)" "/lib/modules/$(uname -r)"
 hostname guest
@@ -27,6 +29,17 @@ for card in rdma1 rdma2; do
     ip link set "$card" up
     rdma link add "$card" type rxe netdev "$card"
 done 2>&1 | sed 's/^/guest: /' > /dev/console
+# Linux patches its own code when the first tc filter or netfilter hook is added, and when the last is removed. If the
+# other CPU runs that code meanwhile, QEMU 7.2 may keep a stale translation, and both CPUs lock up. These unused hooks
+# keep the code unchanged while tests send traffic.
+{
+    ip netns add hooks
+    tc -n hooks qdisc add dev lo clsact
+    tc -n hooks filter add dev lo ingress bpf bytecode '1,6 0 0 0'
+    for hook in prerouting input forward output postrouting; do
+        echo "table inet hooks { chain on_$hook { type filter hook $hook priority 0; }; }"
+    done | ip netns exec hooks nft -f -
+} 2>&1 | sed 's/^/guest: /' > /dev/console
 export TWINRAIL_TEST_RDMA=rdma1,rdma2
 printf '\x1eready\n' >&3
 while IFS= read -r line <&3; do
