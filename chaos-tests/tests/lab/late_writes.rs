@@ -30,8 +30,8 @@ pub fn no_write_is_late<A>(portals: [SocketAddr; 2], start: impl FnOnce(&Lab, &D
         let [first, second] = portals.map(|portal| format!("iscsi://{portal}/{}", Array::target_name(TARGET)));
         let disk = plan_disk(&cli, &format!("--uplink d1={first} --uplink d2={second} --uplink d3={second}"), None)?;
         let _array = start(lab, &disk)?;
-        block(lab, "d2", "output", portals[0])?;
-        block(lab, "d3", "output", portals[0])?;
+        drop_packets(lab, "d2", "output", &packets_to(portals[0]))?;
+        drop_packets(lab, "d3", "output", &packets_to(portals[0]))?;
         cli.run(&format!("profile deploy {PROFILE} --server s1"))?;
         let export = nbd(&lab.export(&cli, disk.lun)?);
         let server = lab.namespace("s1")?;
@@ -80,7 +80,8 @@ fn without_a_gate_the_takeover_waits(lab: &mut Lab, cli: &Cli) -> Result<()> {
 /// Leaves the pattern 1 in the queue of d1, which hangs, and the pattern 2 on the disk.
 fn overtake_a_queued_write(lab: &Lab, export: &str, portal: SocketAddr) -> Result<()> {
     let server = lab.namespace("s1")?;
-    block(lab, ARRAY_NAME, "input", portal)?;
+    // The agent may identify the volume before it writes, and those small commands must pass.
+    drop_packets(lab, ARRAY_NAME, "input", &format!("{} meta length > 1000", packets_to(portal)))?;
     std::thread::scope(|scope| {
         let writes = scope.spawn(|| qemu_io(server, export, &["write -P 1 0 4k", "write -P 2 0 4k", "flush"]));
         let queued = format!("ss -Htn dst {portal} | awk '$3 >= 4096'");
@@ -90,9 +91,12 @@ fn overtake_a_queued_write(lab: &Lab, export: &str, portal: SocketAddr) -> Resul
     })
 }
 
-fn block(lab: &Lab, machine: &str, hook: &str, portal: SocketAddr) -> Result<()> {
-    let rule = format!("ip daddr {} tcp dport {} drop", portal.ip(), portal.port());
-    let table = format!("table inet blocked {{ chain c {{ type filter hook {hook} priority 0; {rule}; }}; }}");
+fn packets_to(portal: SocketAddr) -> String {
+    format!("ip daddr {} tcp dport {}", portal.ip(), portal.port())
+}
+
+fn drop_packets(lab: &Lab, machine: &str, hook: &str, packets: &str) -> Result<()> {
+    let table = format!("table inet blocked {{ chain c {{ type filter hook {hook} priority 0; {packets} drop; }}; }}");
     lab.script(machine, &format!("nft '{table}'")).map(drop)
 }
 
