@@ -24,6 +24,8 @@ pub struct Bounds {
     pub lapses: u8,
     /// Sessions that the array or the network ends.
     pub breaks: u8,
+    /// Each director reaches only its own controller, so a login cannot end another director's session.
+    pub own_controllers: bool,
     pub agent_restarts: u8,
     /// An agent that restarts may find on its disk what was there before its last change.
     pub lost_saves: bool,
@@ -53,6 +55,7 @@ impl Bounds {
         kills: 0,
         lapses: 0,
         breaks: 0,
+        own_controllers: false,
         agent_restarts: 0,
         lost_saves: false,
         ahead: false,

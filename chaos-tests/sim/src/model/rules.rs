@@ -25,6 +25,7 @@ named! { Rule "rule" {
     TargetUnserved "target-unserved" "directors serve the vNIC of a prepared target",
     CatchUp "catch-up" "a lease may be used with tables older than the lease",
     Reinstatement "same-session" "each home logs in with its own session ID, so the former session survives",
+    LeaseGate "lease-gate" "a director's kernel sends its queued commands after the lease has ended",
     Fence "fence" "LUN RESET is not sent",
     ResetAnswer "reset-answer" "LUN RESET is sent without waiting for the response",
     Confirmation "confirmation" "commands are admitted without a quorum round",

@@ -34,6 +34,7 @@ pub enum Kind {
 
 const FRAMES: Bounds = Bounds { vnic: true, ups: 1, downs: 1, lapses: u8::MAX, home_changes: 1, ..Bounds::NONE };
 const DISK: Bounds = Bounds { vhba: true, writes: 2, home_changes: 1, ..Bounds::NONE };
+const CONTROLLERS: Bounds = Bounds { own_controllers: true, lapses: 1, ..DISK };
 const MOVE: Bounds = Bounds { vnic: true, servers: 2, moves: 1, ups: 1, downs: 0, lapses: 1, ..Bounds::NONE };
 const AHEAD: Bounds = Bounds { ahead: true, late_words: true, lapses: 0, ..FRAMES };
 const AHEAD_LAN: Bounds = Bounds { lan: true, downs: 0, ..AHEAD };
@@ -245,6 +246,13 @@ pub const ALL: &[Scope] = &[
         small: false,
     },
     Scope {
+        name: "disk-controllers",
+        what: "like 'disk-lapses', but each director reaches only its own controller",
+        kind: Kind::Failover(CONTROLLERS),
+        events: &[Admitted, Replayed, LateWrite, ResetKills],
+        small: false,
+    },
+    Scope {
         name: "disk-deaths",
         what: "like 'disk', plus a director crash and restart",
         kind: Kind::Failover(Bounds { kills: 1, ..DISK }),
@@ -325,6 +333,7 @@ impl Proof {
             Rule::TargetUnserved => failover(LIVE, Property::PreparedIdle),
             Rule::ReleaseEnds => failover(Bounds { kills: 1, ups: 0, ..MOVE }, Property::Serves),
             Rule::Reinstatement | Rule::Fence | Rule::ResetAnswer => failover(DISK, Property::Blocks),
+            Rule::LeaseGate => failover(CONTROLLERS, Property::Blocks),
             Rule::Confirmation | Rule::ConfirmationOrder => {
                 failover(Bounds { breaks: 1, writes: 0, ..DISK }, Property::Admission)
             }

@@ -164,12 +164,17 @@ impl Failover {
 
     /// The connection is closed behind what has been sent on it.
     fn cut(&self, state: &mut State, director: Id) {
+        let has_lease = state.director(director).lease;
         let Some(home) = &mut state.director_mut(director).vhba else { return };
         home.admitted = false;
         let Some(session) = home.session.take() else { return };
         if let Some(it) = state.storage.connection_mut(session) {
             it.cut = true;
             it.answers.clear();
+            // A close discards the queued commands. A director whose lease has ended may be hung, and then only the gate does.
+            if self.bounds.own_controllers && (has_lease || !self.without(Rule::LeaseGate)) {
+                it.requests.clear();
+            }
             it.requests.push(Request::End);
         }
         self.forget_connections(state);
@@ -180,6 +185,9 @@ impl Failover {
     }
 
     pub(super) fn at_array(&self, state: &mut State, session: Session) -> bool {
+        if self.bounds.own_controllers && login_must_wait(state, session) {
+            return false;
+        }
         let Some(connection) = state.storage.connection_mut(session) else { return false };
         if connection.requests.is_empty() {
             return false;
@@ -208,7 +216,11 @@ impl Failover {
     /// A login ends the session before it, and nothing that it had sent.
     fn login_at_array(&self, state: &mut State, session: Session) {
         if !self.without(Rule::Reinstatement) {
-            for former in std::mem::take(&mut state.storage.sessions) {
+            let owner = |session| state.storage.connection(session).map(|connection| connection.director);
+            let is_reached = |former: &Session| !self.bounds.own_controllers || owner(*former) == owner(session);
+            let (ended, kept): (Vec<_>, Vec<_>) = state.storage.sessions.iter().copied().partition(is_reached);
+            state.storage.sessions = kept;
+            for former in ended {
                 self.note_login(state, session, former);
                 answer(state, former, Heard::Lost);
             }
@@ -317,6 +329,13 @@ impl Failover {
             home.session.take_if(|it| *it == session);
         }
     }
+}
+
+/// A home that cannot end another director's session waits until that director has stopped using it.
+fn login_must_wait(state: &State, session: Session) -> bool {
+    let storage = &state.storage;
+    let is_login = storage.connection(session).is_some_and(|own| own.requests.first() == Some(&Request::LogIn));
+    is_login && storage.connections.iter().any(|other| other.session != session && !other.cut)
 }
 
 fn domain(epoch: u8) -> DomainEpoch {

@@ -82,6 +82,7 @@ fn the_checker_finds_what_a_rule_is_there_for() {
         Rule::CatchUp,
         Rule::ResetAnswer,
         Rule::Lease,
+        Rule::LeaseGate,
         Rule::StandbyLease,
         Rule::StartEndsLease,
     ];

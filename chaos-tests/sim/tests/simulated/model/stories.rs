@@ -57,6 +57,7 @@ stories! {
     a_target_that_is_served_sends_before_the_switch "target-unserved",
     a_director_that_comes_back_acts_on_what_it_knew "catch-up",
     a_session_that_lives_on_lets_a_late_command_pass "same-session",
+    a_hung_home_without_a_gate_sends_a_late_write "lease-gate",
     a_login_alone_leaves_a_late_write "fence",
     a_reset_that_is_not_waited_for_leaves_a_late_write "reset-answer",
     a_former_home_admits_after_its_login "confirmation",
