@@ -1,12 +1,13 @@
 //! Batching under a deep queue. A thread with a high priority interrupts whoever sends it a command or a response, so
 //! on a busy processor it handles them one at a time. While a queue is deep, the thread yields before it waits, and
 //! does not interrupt others when it wakes (SCHED_BATCH). It then finds several. On an idle processor neither delays it.
+//! A real-time thread keeps its policy, and yields only to the other real-time threads.
 
 use twinrail_datapath::Nanos;
 use twinrail_datapath_sys::set_batching;
 
-/// So many commands of one vHBA are a deep queue. With 8, a server whose processors are busy would lose a quarter.
-const DEEP: usize = 16;
+/// This number of commands of one vHBA is a deep queue.
+const DEEP: usize = 4;
 /// A deep queue runs empty now and then.
 const DEEP_FOR: Nanos = 10_000_000;
 

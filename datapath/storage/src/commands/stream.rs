@@ -18,6 +18,7 @@ use twinrail_datapath::auth::{StreamAuth, TAG_LENGTH};
 use twinrail_proto::rail::command::{Body, CommandError, Head, MAX_HEAD, PREFIX_LENGTH, Prefix};
 
 use super::Parcel;
+use crate::buffer::Buffer;
 
 /// Bytes read in one go beside data that is awaited: many small messages, one with 8 KiB of data, or the beginning of a
 /// large one.
@@ -46,7 +47,7 @@ pub struct Inbox {
 /// A parcel whose data is not all there. Nothing of a later one is in the room then.
 struct Awaited {
     head: Head,
-    data: Vec<u8>,
+    data: Buffer,
     filled: usize,
 }
 
@@ -69,7 +70,7 @@ impl Inbox {
     /// Reads once. Returns how many bytes came; 0: the stream has ended.
     pub fn fill(&mut self, source: &mut impl Read) -> io::Result<usize> {
         self.make_room();
-        let data = self.awaited.as_mut().map_or(&mut [][..], |it| &mut it.data[it.filled..]);
+        let data = self.awaited.as_mut().map_or(&mut [][..], |it| &mut it.data.bytes()[it.filled..]);
         let wanted = data.len();
         let count = source.read_vectored(&mut [IoSliceMut::new(data), IoSliceMut::new(&mut self.room[self.end..])])?;
         self.drained = count < wanted + ROOM - self.end;
@@ -86,11 +87,12 @@ impl Inbox {
         if self.awaited.is_none() {
             self.awaited = self.begin()?;
         }
-        let Some(Awaited { head, data, .. }) = self.awaited.take_if(|it| it.filled == it.data.len()) else {
+        let Some(Awaited { head, data, filled }) = self.awaited.take_if(|it| it.filled == it.data.len()) else {
             return Ok(None);
         };
+        let data = data.finish(filled);
         match self.auth.as_mut().is_none_or(|it| it.verifies(&self.authenticated.0, &data, &self.authenticated.1)) {
-            true => Ok(Some(Parcel { head, data: data.into() })),
+            true => Ok(Some(Parcel { head, data })),
             false => Err(CommandError::Forged),
         }
     }
@@ -124,9 +126,9 @@ impl Inbox {
         };
         let head = Head::parse(&prefix, body)?;
         let apart = std::mem::replace(&mut self.apart, matches!(head.body, Body::Place(_)));
-        let mut data = vec![0; if apart { 0 } else { prefix.data_length }];
+        let mut data = Buffer::new(if apart { 0 } else { prefix.data_length });
         let filled = rest.len().min(data.len());
-        data[..filled].copy_from_slice(&rest[..filled]);
+        data.bytes()[..filled].copy_from_slice(&rest[..filled]);
         self.start += there.len() - rest.len() + filled;
         Ok(Some(Awaited { head, data, filled }))
     }

@@ -102,9 +102,8 @@ impl Engine {
             PduResidual::Under(bytes) => Residual::Underflow(bytes),
             PduResidual::Over(bytes) => Residual::Overflow(bytes),
         };
-        let CommandTask { tag, mut data_in, received, .. } = task;
-        data_in.truncate(received as usize);
-        let response = Response { status, sense, data_in: Bytes::from(data_in), residual };
+        let CommandTask { tag, data_in, received, .. } = task;
+        let response = Response { status, sense, data_in: data_in.finish(received as usize), residual };
         self.events.push_back(Event::Completed { tag, response });
         Ok(())
     }

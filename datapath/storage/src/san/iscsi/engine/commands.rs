@@ -3,6 +3,7 @@
 use super::failure::Violation;
 use super::tasks::{CommandTask, ManagementTask, Task};
 use super::{Engine, Event, Phase};
+use crate::buffer::Buffer;
 use crate::san::iscsi::login::Agreement;
 use crate::san::iscsi::pdu::{
     DataOut, FromInitiator, NO_TAG, NopIn, NopOut, ReadyToTransfer, ScsiCommand, Serial, TaskManagementRequest,
@@ -57,7 +58,7 @@ impl Engine {
             sent: unsolicited,
             r2t_sn: Serial(0),
             doubted: false,
-            data_in: vec![0; command.data_in_length as usize],
+            data_in: Buffer::new(command.data_in_length as usize),
             received: 0,
             data_sn: Serial(0),
         }));

@@ -47,6 +47,7 @@ use crate::scsi::{Command, Response, TaskAnswer};
 
 /// Bytes that one read takes besides the data that has its place already: many small answers a call.
 const STAGING: usize = 64 << 10;
+const STAGING_AFTER_BULK: usize = 512;
 
 /// The one connection of a session.
 const CONNECTION: u16 = 0;
@@ -189,10 +190,12 @@ impl Engine {
             _ => None,
         };
         let direct = match direct {
-            Some((task, offset)) => &mut task.data_in[offset + had..offset + had + left],
+            Some((task, offset)) => &mut task.data_in.bytes()[offset + had..offset + had + left],
             None => &mut [],
         };
-        [IoSliceMut::new(direct), IoSliceMut::new(&mut self.staging)]
+        // Large responses come in series, and their data is not to be copied from the staging area.
+        let staged = if had + left >= STAGING { STAGING_AFTER_BULK } else { STAGING };
+        [IoSliceMut::new(direct), IoSliceMut::new(&mut self.staging[..staged])]
     }
 
     /// So many bytes were read to [`Engine::room`].
@@ -219,7 +222,7 @@ impl Engine {
         }
         let at = offset + self.receiver.data_had();
         if let Some(task) = self.tasks.command(task_tag) {
-            self.receiver.placed(&task.data_in[at..at + direct]);
+            self.receiver.placed(&task.data_in.bytes()[at..at + direct]);
         }
         direct
     }
@@ -252,7 +255,7 @@ impl Engine {
             Some((_, Place::Command { task_tag, offset }, _)) => {
                 if let Some(task) = self.tasks.command(task_tag) {
                     let at = offset + had;
-                    task.data_in[at..at + bytes.len()].copy_from_slice(bytes);
+                    task.data_in.bytes()[at..at + bytes.len()].copy_from_slice(bytes);
                 }
             }
             Some((_, Place::Segment, _)) => self.segment.extend_from_slice(bytes),

@@ -2,6 +2,7 @@ use std::collections::VecDeque;
 
 use bytes::Bytes;
 
+use crate::buffer::Buffer;
 use crate::san::Tag;
 use crate::san::iscsi::pdu::Serial;
 use crate::scsi::{Command, Lun, TaskManagement};
@@ -43,7 +44,7 @@ pub(super) struct CommandTask {
     /// The target knew no such task, though it had yet to ask for data; it has not asked since.
     pub doubted: bool,
     /// As long as the command has room; the first `received` bytes have come.
-    pub data_in: Vec<u8>,
+    pub data_in: Buffer,
     pub received: u32,
     pub data_sn: Serial,
 }
