@@ -99,7 +99,7 @@ pub use tempo::Tempo;
 pub use twinrail_datapath_sys::{
     InterfaceAddress, LinkTraffic, WatchdogDevice, begin_connection, device_of_address, interface_addresses,
     interface_index, link_speed, link_traffic, load_kernel, mark_control_stream, monotonic_ns, mtu_of_address,
-    remove_moved_links,
+    remove_moved_links, run_at_normal_priority,
 };
 pub use waiter::{Bell, Waiter};
 pub use way::{Detour, detour};

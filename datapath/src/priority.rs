@@ -8,6 +8,9 @@ use twinrail_datapath_sys::{set_nice, set_realtime};
 pub enum Priority {
     /// It does little, and must do that on time.
     Beacons,
+    /// A server's disk requests pass through it. Niceness is not enough for that: it counts only within a control
+    /// group, and a thread that wakes up may still wait for a whole time slice.
+    Disks,
     /// Frames and commands pass through it.
     Serving,
     /// It decides what is carried, and tells others.
@@ -18,18 +21,28 @@ impl Priority {
     fn niceness(self) -> i32 {
         match self {
             Self::Beacons => -20,
-            Self::Serving => -10,
+            Self::Disks | Self::Serving => -10,
             Self::Deciding => -5,
         }
     }
 
-    /// For the calling thread, and those that it starts. Without the right to that (CAP_SYS_NICE) it runs as ordinary programs do.
-    pub fn take(self) {
-        if self == Self::Beacons && set_realtime().is_ok() {
-            return;
+    fn realtime(self) -> Option<i32> {
+        match self {
+            Self::Beacons => Some(2),
+            Self::Disks => Some(1),
+            Self::Serving | Self::Deciding => None,
+        }
+    }
+
+    /// Applies to the calling thread, and those that it starts. Returns whether it is now a real-time thread. Where that
+    /// is not allowed it only gets its niceness, and without CAP_SYS_NICE it runs as ordinary programs do.
+    pub fn take(self) -> bool {
+        if self.realtime().is_some_and(|priority| set_realtime(priority).is_ok()) {
+            return true;
         }
         if let Err(error) = set_nice(self.niceness()) {
             tracing::info!(%error, ?self, "cannot raise a thread's priority; this needs CAP_SYS_NICE");
         }
+        false
     }
 }

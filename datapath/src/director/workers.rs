@@ -25,7 +25,7 @@ impl Workers {
             return Ok(Self::default());
         }
         let pool = ThreadPoolBuilder::new().num_threads(threads - 1).thread_name(|it| format!("frames-{}", it + 1));
-        match pool.start_handler(|_| Priority::Serving.take()).build() {
+        match pool.start_handler(|_| _ = Priority::Serving.take()).build() {
             Ok(pool) => Ok(Self(Some(Arc::new(pool)))),
             Err(error) => Err(StartError::Thread { source: std::io::Error::other(error) }),
         }

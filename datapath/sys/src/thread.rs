@@ -1,4 +1,6 @@
 use std::io;
+use std::os::unix::process::CommandExt;
+use std::process::Command;
 
 use crate::check;
 
@@ -8,11 +10,11 @@ pub fn set_nice(nice: i32) -> io::Result<()> {
     Ok(rustix::process::setpriority_process(None, nice)?)
 }
 
-/// Lets the calling thread run before all ordinary ones (SCHED_FIFO, at its lowest priority). It needs CAP_SYS_NICE.
-pub fn set_realtime() -> io::Result<()> {
-    let lowest = libc::sched_param { sched_priority: 1 };
-    // SAFETY: `lowest` outlives the call. On Linux, 0 means the calling thread, not the process.
-    check(unsafe { libc::sched_setscheduler(0, libc::SCHED_FIFO, &raw const lowest) }).map(drop)
+/// Lets the calling thread run before all ordinary ones (SCHED_RR). The lowest priority is 1. It needs CAP_SYS_NICE.
+pub fn set_realtime(priority: i32) -> io::Result<()> {
+    let parameters = libc::sched_param { sched_priority: priority };
+    // SAFETY: `parameters` outlives the call. On Linux, 0 means the calling thread, not the process.
+    check(unsafe { libc::sched_setscheduler(0, libc::SCHED_RR, &raw const parameters) }).map(drop)
 }
 
 /// Switches SCHED_BATCH on or off for the calling thread; a batch thread does not preempt others when it wakes up.
@@ -27,4 +29,16 @@ pub fn set_batching(batching: bool) -> io::Result<()> {
     let none = libc::sched_param { sched_priority: 0 };
     // SAFETY: `none` outlives the call.
     check(unsafe { libc::sched_setscheduler(0, to, &raw const none) }).map(drop)
+}
+
+/// Keeps a child from inheriting this thread's raised priority, and its exemption from the limits on dirty pages.
+pub fn run_at_normal_priority(command: &mut Command) {
+    let reset = || {
+        // Each call fails only without the capability that the parent needed for the opposite change.
+        _ = set_nice(0);
+        _ = rustix::process::configure_io_flusher_behavior(false);
+        Ok(())
+    };
+    // SAFETY: the closure only makes system calls. It does not allocate or lock.
+    unsafe { command.pre_exec(reset) };
 }

@@ -16,7 +16,7 @@ use crate::commands::Initiator;
 use crate::commands::initiator::Effect;
 use crate::commands::tcp::TcpInitiator;
 use crate::nbd::{Replies, Ticket};
-use crate::polling::Polling;
+use crate::polling::{PollPermit, Polling};
 
 const RAILS: u64 = 0;
 const WAKE: u64 = 1;
@@ -71,7 +71,12 @@ impl Thread {
 
     pub fn run(mut self) {
         let _ending = Ending(Arc::clone(&self.shared));
-        Priority::Serving.take();
+        if Priority::Disks.take() {
+            // A real-time thread that polls would keep applications from its CPU.
+            self.polling = Polling::new(PollPermit::default());
+        } else {
+            tracing::info!("real-time scheduling is not allowed, so a busy server will delay this vHBA's disks");
+        }
         if let Err(error) = self.serve() {
             tracing::error!(%error, "cannot poll a vHBA's sockets; I/O to its disks will fail");
         }

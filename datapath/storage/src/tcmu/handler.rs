@@ -63,7 +63,7 @@ impl Drop for Handler {
 
 impl Shared {
     fn run(self: &Arc<Self>, epoll: &Epoll, device: &ScsiDevice) -> io::Result<()> {
-        Priority::Serving.take();
+        Priority::Disks.take();
         let mut events = Events::with_room_for(2);
         loop {
             std::iter::from_fn(|| lock(&self.ring).take()).for_each(|entry| self.submit(entry, device));

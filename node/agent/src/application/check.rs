@@ -10,6 +10,7 @@ use tokio::net::TcpStream;
 use tokio::process::Command;
 use tokio::time::timeout;
 use twinrail_common::config::{CheckConfig, CheckTarget};
+use twinrail_datapath::run_at_normal_priority;
 
 use super::command::tool;
 
@@ -23,6 +24,7 @@ pub async fn run(check: &CheckConfig, address: Option<IpAddr>, variables: &[(&st
         CheckTarget::Command(program, arguments) => {
             let mut command = Command::new(program);
             command.args(arguments).envs(variables.iter().cloned()).current_dir("/");
+            run_at_normal_priority(command.as_std_mut());
             return tool(&mut command, "", limit).await.map(drop);
         }
         CheckTarget::Port(address, port) => {
@@ -61,6 +63,12 @@ mod tests {
     async fn check(keys: &str) -> String {
         let variables = [("TWINRAIL_PROFILE", "shop".to_owned())];
         run(&toml::from_str(keys).unwrap(), None, &variables).await.err().unwrap_or("passed".to_owned())
+    }
+
+    #[tokio::test]
+    async fn a_command_does_not_inherit_the_agents_priority() {
+        twinrail_datapath::Priority::Deciding.take();
+        assert_eq!(check(r#"command = ["/bin/sh", "-c", "nice; test $(nice) -ge 0"]"#).await, "passed");
     }
 
     #[tokio::test]

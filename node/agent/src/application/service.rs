@@ -11,6 +11,7 @@ use tokio::time::{timeout, timeout_at};
 use twinrail_common::clock;
 use twinrail_common::config::ApplicationConfig;
 use twinrail_common::status::reason::problem;
+use twinrail_datapath::run_at_normal_priority;
 use twinrail_failover::Moment;
 use twinrail_proto::domain::Name;
 use twinrail_proto::grpc::v1::{Problem, Reason};
@@ -207,6 +208,7 @@ impl Service {
         command.args(["-c", WRAPPER]).arg(script).arg(verb).arg(cgroup.unwrap_or("/dev/null".into())).current_dir("/");
         command.envs((action == Action::Kill).then_some(("TWINRAIL_KILL", "1")));
         command.envs(self.variables());
+        run_at_normal_priority(command.as_std_mut());
         run(&mut command, "", timeout, output).await.map(drop).map_err(|cause| format!("{} {cause}", script.display()))
     }
 }

@@ -11,19 +11,21 @@ use std::time::{Duration, SystemTime};
 
 use bytes::Bytes;
 use fuser::{
-    BackgroundSession, Config, Errno, FileAttr, FileHandle, FileType, Filesystem, FopenFlags, Generation, INodeNo,
-    KernelConfig, LockOwner, MountOption, OpenFlags, ReplyAttr, ReplyData, ReplyDirectory, ReplyEmpty, ReplyEntry,
-    ReplyOpen, ReplyWrite, ReplyXattr, WriteFlags,
+    BackgroundSession, BsdFileFlags, Config, Errno, FileAttr, FileHandle, FileType, Filesystem, FopenFlags, Generation,
+    INodeNo, InitFlags, KernelConfig, LockOwner, MountOption, OpenFlags, ReplyAttr, ReplyData, ReplyDirectory,
+    ReplyEmpty, ReplyEntry, ReplyOpen, ReplyWrite, ReplyXattr, Session, TimeOrNow, WriteFlags,
 };
 use parking_lot::Mutex;
+use twinrail_datapath::Priority;
 use twinrail_storage::nbd::{self, BlockDevice, Request, Ticket, Zeroing};
 
 use super::loops;
 
 /// The largest write in bytes, equal to the largest transfer of one command.
 const LARGEST_WRITE: u32 = 1 << 20;
-/// Requests that the kernel has under way without anybody waiting for each: as deep as a unit's queue.
-const BACKGROUND: u16 = 64;
+/// The limit on asynchronous requests, which all LUNs of a vHBA share. A LUN whose I/O waits must not use it up, so
+/// the effective limit is the queue of each loop device, which has 128 requests.
+const BACKGROUND: u16 = u16::MAX;
 /// What the kernel knows of a file it asks again: the LUNs may be others.
 const FORGET_AT_ONCE: Duration = Duration::ZERO;
 /// The unmount timeout. A copy of the mount in another namespace keeps the session alive until the directory is
@@ -71,7 +73,13 @@ impl Files {
             MountOption::NoSuid,
             MountOption::NoExec,
         ];
-        let session = fuser::spawn_mount(Luns { table: Arc::clone(&table) }, folder, &config)?;
+        let session = Session::new(Luns { table: Arc::clone(&table) }, folder, &config)?;
+        // The session's threads inherit the priority of the thread that starts them.
+        let starter = std::thread::Builder::new().spawn(move || {
+            Priority::Disks.take();
+            session.spawn()
+        })?;
+        let session = starter.join().map_err(|_| io::Error::other("a FUSE thread panicked"))??;
         Ok(Self { session: Some(session), folder: folder.to_owned(), table, _mount_namespace })
     }
 
@@ -131,7 +139,9 @@ impl Filesystem for Luns {
         let refused = |what: &str, most: u32| io::Error::other(format!("the kernel limits FUSE to {most} {what}"));
         config.set_max_write(LARGEST_WRITE).map_err(|most| refused("bytes per write", most))?;
         config.set_max_background(BACKGROUND).map_err(|most| refused("requests", most.into()))?;
-        Ok(())
+        // Without this flag, a loop device waits for each request before it sends the next.
+        let asynchronous = config.add_capabilities(InitFlags::FUSE_ASYNC_DIO);
+        asynchronous.map_err(|_| io::Error::other("the kernel's FUSE lacks asynchronous direct I/O"))
     }
 
     fn lookup(&self, _request: &fuser::Request, _parent: INodeNo, name: &OsStr, reply: ReplyEntry) {
@@ -148,6 +158,28 @@ impl Filesystem for Luns {
             Some(shown) => reply.attr(&FORGET_AT_ONCE, &attributes(inode.0, &shown)),
             None => reply.error(Errno::ENOENT),
         }
+    }
+
+    /// Changes nothing, but makes the kernel adopt the file's size. See [`loops::resize`].
+    fn setattr(
+        &self,
+        request: &fuser::Request,
+        inode: INodeNo,
+        _mode: Option<u32>,
+        _user: Option<u32>,
+        _group: Option<u32>,
+        _size: Option<u64>,
+        _accessed: Option<TimeOrNow>,
+        _modified: Option<TimeOrNow>,
+        _changed: Option<SystemTime>,
+        handle: Option<FileHandle>,
+        _created: Option<SystemTime>,
+        _attributes_changed: Option<SystemTime>,
+        _backed_up: Option<SystemTime>,
+        _flags: Option<BsdFileFlags>,
+        reply: ReplyAttr,
+    ) {
+        self.getattr(request, inode, handle, reply);
     }
 
     /// After ENOSYS the kernel stops asking. The default implementation replies the same, but logs a warning.

@@ -22,10 +22,18 @@ pub fn attach(file: &Path, block_length: u32, read_only: bool) -> Result<PathBuf
     Ok(run("losetup", &arguments, Some(file))?.trim().into())
 }
 
+/// Bounds the memory for a disk's writes. The device daemon copies each queued write, just when memory may be short.
+/// A queue has 128 requests, so the copies take at most 32 MiB.
+///
+/// The setting is not restored: changing it waits for all requests, and those of a disk that is being removed may hang.
+pub fn limit_request_size(device: &Path) -> Result<(), LoopError> {
+    run("sh", &["-c", r#"echo 256 > "/sys/block/${0##*/}/queue/max_sectors_kb""#], Some(device)).map(drop)
+}
+
 /// The file has another size.
 pub fn resize(device: &Path, file: &Path) -> Result<(), LoopError> {
-    // Kernels before 6.16 take the size that was last asked for.
-    let _size = file.metadata();
+    // FUSE ignores the size in the reply to a `stat` if a write completes meanwhile, but never that of a truncation.
+    run("truncate", &["--no-create", "--size=+0"], Some(file))?;
     run("losetup", &["--set-capacity"], Some(device)).map(drop)
 }
 

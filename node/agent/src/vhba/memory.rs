@@ -228,10 +228,10 @@ impl StoredUnit {
 }
 
 #[cfg(test)]
-mod tests {
+pub(super) mod tests {
     use super::*;
 
-    fn remembered() -> Remembered {
+    pub fn remembered() -> Remembered {
         let facts = UnitFacts {
             lun: Lun::new(300).unwrap(),
             block_length: 512,

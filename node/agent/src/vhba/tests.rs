@@ -2,8 +2,10 @@
 
 #[path = "../../../../datapath/storage/tests/storage/disks/directors.rs"]
 mod directors;
+mod guests;
 mod last_process;
 mod mounts;
+mod resizing;
 #[path = "../../../../datapath/storage/tests/storage/streams/session.rs"]
 mod session;
 

@@ -5,6 +5,7 @@ use std::thread::JoinHandle;
 use std::time::Duration;
 
 use bytes::Bytes;
+use twinrail_datapath::Priority;
 use twinrail_datapath_sys::{EventFd, Interest, awake_ns, wait_ready};
 
 use crate::batching::Batching;
@@ -106,6 +107,7 @@ impl Connection {
     }
 
     fn run(self: Arc<Self>, devices: &[Arc<dyn BlockDevice>]) {
+        Priority::Disks.take();
         let mut room = vec![0; READ];
         match self.serve(devices, &mut room) {
             Ok(end) => tracing::debug!(%end, "nbd: connection closed"),
