@@ -2,7 +2,7 @@
 
 .PHONY: help demo test lint test-rest test-all test-long test-share list-share test-guest scale deps release sim
 .PHONY: sim-bugs sim-full sim-full-bugs model model-rules vhba-check chaos bench bench-api bench-lan bench-failover
-.PHONY: bench-vhba bench-qos bench-cpu bench-web deb web grpcurl lab-deps bench-deps
+.PHONY: bench-vhba bench-vhba-guest bench-qos bench-cpu bench-web deb web grpcurl lab-deps bench-deps
 
 # Installs sections of debian-packages.txt.
 DEPS = chaos-tests/scripts/deps
@@ -38,6 +38,7 @@ help:
 	@echo 'make chaos GRACE=1   inject the faults into a cluster with a quorum grace'
 	@echo 'make scale           measure a failover with SERVERS=100 servers and a hello interval of HELLO=100 ms'
 	@echo 'make bench           run bench-api, bench-lan, bench-failover, bench-vhba, bench-qos and bench-cpu'
+	@echo 'make bench-vhba-guest   compare loop devices and SCSI disks with open-iscsi, under QEMU'
 	@echo 'make bench-cpu       measure idle processes, and how a busy director uses its threads'
 	@echo 'make bench-qos       measure guarantees and limits on congested links; SCENE=to-server,limit selects scenes'
 	@echo 'make bench-web       measure the web UI during failovers, and with 500 servers'
@@ -85,7 +86,7 @@ lab-deps:
 	@$(DEPS) build lab test
 
 bench-deps:
-	@$(DEPS) bench
+	@$(DEPS) bench postgresql
 
 grpcurl:
 	@chaos-tests/scripts/grpcurl
@@ -163,13 +164,17 @@ bench-api: release
 	@target/release/lab bench api
 
 bench-lan: release
-	@target/release/lab bench lan filters
+	@target/release/lab bench lan directions filters
 
 bench-failover: release
 	@target/release/lab bench failover rails many
 
 bench-vhba: release
-	@target/release/lab bench vhba portals
+	@target/release/lab bench vhba vhba-applications vhba-busy vhba-failover portals
+
+bench-vhba-guest: release
+	@$(DEPS) guest
+	@chaos-tests/scripts/bench-vhba-guest
 
 bench-cpu: release
 	@target/release/lab bench idle threads

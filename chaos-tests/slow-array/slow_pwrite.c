@@ -5,13 +5,16 @@
  * SLOW_ARRAY_SEED        which writes wait, and for how long: the same seed gives the same series
  * SLOW_ARRAY_PER_100000  how many of 100000 writes wait
  * SLOW_ARRAY_MIN_MS, SLOW_ARRAY_MAX_MS   for how long
+ * SLOW_ARRAY_CONTROL     optional: a file with `struct control`, through which a test delays, holds and counts all I/O
  */
 #define _GNU_SOURCE
 #include <dlfcn.h>
+#include <fcntl.h>
 #include <pthread.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/mman.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
 #include <sys/types.h>
@@ -20,6 +23,15 @@
 
 typedef ssize_t (*pwrite_function)(int, const void *, size_t, off64_t);
 
+/* Both match lab/src/array/control.rs. */
+enum operation { READ, WRITE, FLUSH, OPERATIONS };
+struct control {
+    _Atomic uint32_t latency_us;
+    _Atomic uint32_t holds[OPERATIONS];
+    _Atomic uint32_t held[OPERATIONS];
+};
+
+static struct control *control;
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 static uint64_t state, share, shortest, longest;
 static pwrite_function real;
@@ -37,8 +49,36 @@ static uint64_t setting(const char *name)
     return value;
 }
 
+static struct control *map_control(const char *path)
+{
+    int fd = open(path, O_RDWR | O_CREAT, 0600);
+    void *mapped = mmap(NULL, sizeof *control, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
+    if (mapped == MAP_FAILED || ftruncate(fd, sizeof *control) != 0) {
+        perror("slow array: cannot map SLOW_ARRAY_CONTROL");
+        exit(2);
+    }
+    close(fd);
+    return mapped;
+}
+
+static void obey_control(enum operation operation)
+{
+    if (!control)
+        return;
+    if (control->holds[operation]) {
+        control->held[operation]++;
+        while (control->holds[operation])
+            usleep(20000);
+        control->held[operation]--;
+    }
+    if (control->latency_us)
+        usleep(control->latency_us);
+}
+
 __attribute__((constructor)) static void start(void)
 {
+    const char *control_path = getenv("SLOW_ARRAY_CONTROL");
+    control = control_path ? map_control(control_path) : NULL;
     state = setting("SLOW_ARRAY_SEED");
     share = setting("SLOW_ARRAY_PER_100000");
     shortest = setting("SLOW_ARRAY_MIN_MS");
@@ -72,8 +112,21 @@ static void wait_or_not(void)
     }
 }
 
+ssize_t pread64(int fd, void *data, size_t count, off64_t offset)
+{
+    obey_control(READ);
+    return syscall(SYS_pread64, fd, data, count, offset);
+}
+
+int fdatasync(int fd)
+{
+    obey_control(FLUSH);
+    return syscall(SYS_fdatasync, fd);
+}
+
 ssize_t pwrite64(int fd, const void *data, size_t count, off64_t offset)
 {
+    obey_control(WRITE);
     wait_or_not();
     return real(fd, data, count, offset);
 }

@@ -223,6 +223,12 @@ impl Layout {
         }
     }
 
+    /// Servers also present their LUNs as loop devices.
+    pub fn with_loop_devices(mut self) -> Self {
+        self.server_extra.extend(toml::toml! { [vhba] device_nodes = true });
+        self
+    }
+
     /// Ordinary hardware: rails with an MTU of 1500 and without tunnel offload, and switches with finite queues that snoop
     /// IGMP and MLD.
     pub fn plain(self) -> Self {

@@ -51,6 +51,7 @@ pub mod janitor;
 pub mod layout;
 pub mod links;
 pub mod measure;
+pub mod memory_limit;
 pub mod meter;
 pub mod namespace;
 pub mod peer;

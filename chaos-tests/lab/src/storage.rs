@@ -143,6 +143,32 @@ impl Cli {
     }
 }
 
+/// How a client reaches a disk.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Interface {
+    NbdSocket,
+    LoopDevice,
+}
+
+impl Interface {
+    /// Randomised checks use both.
+    pub fn for_seed(seed: u64) -> Self {
+        if seed.is_multiple_of(2) { Self::LoopDevice } else { Self::NbdSocket }
+    }
+
+    pub fn enable(self, layout: Layout) -> Layout {
+        if self == Self::LoopDevice { layout.with_loop_devices() } else { layout }
+    }
+
+    /// Waits for the disk, and returns its path.
+    pub fn path(self, lab: &Lab, cli: &Cli, lun: u16) -> Result<PathBuf> {
+        match self {
+            Self::NbdSocket => lab.export(cli, lun),
+            Self::LoopDevice => lab.block_device(cli, lun),
+        }
+    }
+}
+
 /// A lab with a SAN and a cluster in it.
 pub struct Storage {
     pub lab: Lab,
@@ -221,6 +247,12 @@ impl Lab {
     /// Waits until the server has the disk and its home admits commands: the unix socket of its NBD export.
     pub fn export(&self, cli: &Cli, lun: u16) -> Result<PathBuf> {
         self.export_of(cli, VHBA, lun)
+    }
+
+    /// The same, but returns the disk's block device.
+    pub fn block_device(&self, cli: &Cli, lun: u16) -> Result<PathBuf> {
+        self.export(cli, lun)?;
+        cli.wait_for_device_node(lun, DISKS_WITHIN)
     }
 
     pub fn export_of(&self, cli: &Cli, vhba: &str, lun: u16) -> Result<PathBuf> {

@@ -11,7 +11,7 @@ use twinrail_lab::remnants;
 #[derive(Parser)]
 #[command(about = "Verify a vHBA's disk under load during takeovers. Fails if a read returns wrong data")]
 struct Options {
-    /// Comma-separated seeds for the load and the faults, one run each.
+    /// Comma-separated seeds for the load and the faults, one run each. Even seeds use a loop device, and odd seeds NBD.
     #[arg(long, value_delimiter = ',', default_value = "1")]
     seed: Vec<u64>,
     /// Takeovers for each seed.

@@ -38,7 +38,9 @@ fn a_stand_in_ends_the_session_in_another_portal_group() -> Result<()> {
 #[test]
 #[ignore = "needs LIO: `make test-guest` runs it"]
 fn a_hung_director_sends_no_late_write_to_its_portal_group() -> Result<()> {
-    no_write_is_late([1, 2].map(|number| (address(number), 3260).into()), Lio::start)
+    no_write_is_late([1, 2].map(|number| (address(number), 3260).into()), |lab, disk| {
+        Lio::start(lab, disk)?.without_pings()
+    })
 }
 
 #[test]

@@ -88,6 +88,7 @@ mod vhba_filesystem;
 mod vhba_fio;
 mod vhba_masking;
 mod vhba_mounts;
+mod vhba_overlap;
 mod vhba_peer;
 mod vhba_power_loss;
 mod vlan_probes;

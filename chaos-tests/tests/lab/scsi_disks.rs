@@ -7,7 +7,7 @@ use std::process::Command;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use twinrail_lab::array::{Lio, address};
+use twinrail_lab::array::{Lio, Slowness, address};
 use twinrail_lab::consistency::faults::{series, take_over};
 use twinrail_lab::fio::Fio;
 use twinrail_lab::scenario::wait_until;
@@ -15,6 +15,7 @@ use twinrail_lab::storage::{SAN, VHBA, plan_disk, port};
 use twinrail_lab::{Cli, Lab, Layout, shell};
 
 use crate::harness::in_lab;
+use crate::vhba_overlap::{flush_follows_writes, overlaps};
 
 const WITHIN: Duration = Duration::from_secs(15);
 const FAULTS: usize = 20;
@@ -33,6 +34,16 @@ fn fio_notices_no_agent_kill_and_no_takeover() -> Result<()> {
 #[ignore = "needs TCMU: `make test-guest` runs it"]
 fn short_series() -> Result<()> {
     run_fio_through(2)
+}
+
+#[test]
+#[ignore = "needs TCMU: `make test-guest` runs it"]
+fn requests_overlap() -> Result<()> {
+    with_disks(1, |lab, cli| {
+        let device = disk(cli, VHBA)?;
+        overlaps(lab, &device)?;
+        flush_follows_writes(lab, &device)
+    })
 }
 
 fn run_fio_through(faults: usize) -> Result<()> {
@@ -139,7 +150,7 @@ fn with_disks(servers: u8, test: impl FnOnce(&mut Lab, &Cli) -> Result<()>) -> R
             let cli = lab.start_cluster()?;
             let uplinks =
                 [(1, 1), (2, 1), (3, 2)].map(|(director, it)| format!("--uplink d{director}={}", port(&[address(it)])));
-            let mut disk = plan_disk(&cli, &uplinks.join(" "), None)?;
+            let mut disk = plan_disk(&cli, &uplinks.join(" "), Some(Slowness::NONE))?;
             cli.run(&format!("profile create db-2 --vhba hba0,san={SAN},wwn-pool=wwns"))?;
             disk.wwpns.push(cli.vhba("db-2/hba0")?.wwpn);
             let _lio = Lio::start(lab, &disk)?;

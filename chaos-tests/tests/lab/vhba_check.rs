@@ -34,7 +34,8 @@ fn nothing_is_lost_or_overwritten_through_takeovers_without_a_quorum() -> Result
 pub fn stays_consistent_without_a_quorum(array: Make, slowness: Slowness) -> Result<()> {
     let _place = remnants::place()?;
     let options = CheckOptions {
-        seed: 1,
+        // An even seed uses a loop device.
+        seed: 2,
         takeovers: 3,
         array,
         slowness,

@@ -11,7 +11,7 @@ use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
 
-use super::{Array, Disk, PORT, STARTS_WITHIN, address, compile_shim, initiator, set_address};
+use super::{Array, ArrayControl, Disk, PORT, STARTS_WITHIN, address, compile_shim, initiator, set_address};
 use crate::layout::ARRAY_NAME;
 use crate::scenario::wait_until;
 use crate::setting::setting;
@@ -78,6 +78,14 @@ impl Lio {
             set(&format!("{at}/attrib/authentication"), "1")?;
         }
         Ok(())
+    }
+
+    /// LIO then keeps the sessions of the first vHBA however long they are silent.
+    pub fn without_pings(self) -> Result<Self> {
+        for group in GROUPS {
+            set(&format!("{}/tpgt_{group}/acls/{}/attrib/nopin_timeout", self.target, self.initiators[0]), "0")?;
+        }
+        Ok(self)
     }
 
     /// The portal groups at which the first vHBA has a session.
@@ -165,6 +173,7 @@ fn attach_medium(lab: &Lab, disk: &Disk) -> Result<Process> {
     command.arg(folder.join("medium.sock")).arg(medium);
     if let Some(slowness) = disk.slowness {
         slowness.apply(&mut command, &compile_shim(&folder)?);
+        ArrayControl::enable(&mut command, &folder);
     }
     let process = Process::spawn("medium", command, lab.run_dir())?;
     wait_until(STARTS_WITHIN, "the medium's block device", has_size)?;

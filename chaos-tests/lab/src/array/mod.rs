@@ -2,6 +2,7 @@
 //!
 //! Most tests use tgt ([`Array`]). Any [`Make`] can show one disk, for the tests that compare arrays.
 
+mod control;
 mod istgt;
 mod lio;
 mod slowness;
@@ -18,6 +19,7 @@ use anyhow::{Context, Result};
 
 use super::Lab;
 use super::layout::{ARRAY, ARRAY_NAME};
+pub use control::{ArrayControl, Operation};
 pub use istgt::Istgt;
 pub use lio::{Access, Lio};
 pub use slowness::{Slowness, compile_shim};

@@ -19,6 +19,9 @@ pub struct Slowness {
 }
 
 impl Slowness {
+    /// For an array that is slow only when its [`ArrayControl`](super::ArrayControl) says so.
+    pub const NONE: Self = Self { seed: 0, per_100_000: 0, shortest: Duration::ZERO, longest: Duration::ZERO };
+
     /// Half a percent of the writes takes 150 to 400 ms: an array that is busy, and longer than most takeovers.
     pub fn usual(seed: u64) -> Self {
         Self { seed, per_100_000: 500, shortest: Duration::from_millis(150), longest: Duration::from_millis(400) }

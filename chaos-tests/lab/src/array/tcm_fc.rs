@@ -4,7 +4,7 @@ use std::process::Command;
 
 use anyhow::Result;
 
-use super::{Access, Disk, STARTS_WITHIN, compile_shim};
+use super::{Access, ArrayControl, Disk, STARTS_WITHIN, compile_shim};
 use crate::fibre_channel::{ARRAY_LINKS, Fabric, script};
 use crate::scenario::wait_until;
 use crate::{Lab, Process};
@@ -56,6 +56,7 @@ impl FcArray {
         command.arg(medium.with_extension("sock")).arg(medium);
         if let Some(slowness) = disk.slowness {
             slowness.apply(&mut command, &compile_shim(&folder)?);
+            ArrayControl::enable(&mut command, &folder);
         }
         self.media.push(Process::spawn("medium", command, lab.run_dir())?);
         let has_size = || Ok(std::fs::read_to_string(format!("/sys/block/nbd{lun}/size"))?.trim() != "0");

@@ -17,7 +17,7 @@ use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
 
-use super::{Disk, NAME_PREFIX, PORT, STARTS_WITHIN, Slowness, compile_shim, initiator};
+use super::{ArrayControl, Disk, NAME_PREFIX, PORT, STARTS_WITHIN, Slowness, compile_shim, initiator};
 use crate::layout::{ARRAY, ARRAY_NAME};
 use crate::requirements::on_path;
 use crate::scenario::wait_until;
@@ -262,6 +262,7 @@ impl Array {
         }
         if let Some((shim, slowness)) = &self.preload {
             slowness.apply(&mut command, shim);
+            ArrayControl::enable(&mut command, &self.folder);
         }
         command
     }

@@ -13,6 +13,7 @@ use crate::layout::{LAN_HOST, LAN_HOST_NAME, LAN_MTU};
 pub const NAME: &str = "kernel VXLAN + bridge";
 /// Outside of the range that the lab's DHCP server gives out.
 const SERVER_ON_LAN: Ipv4Addr = Ipv4Addr::new(10, 70, 0, 201);
+const OTHER_SERVER_ON_LAN: Ipv4Addr = Ipv4Addr::new(10, 70, 0, 202);
 const PAIR_NEAR: Ipv4Addr = Ipv4Addr::new(10, 73, 0, 2);
 const PAIR_FAR: Ipv4Addr = Ipv4Addr::new(10, 73, 0, 1);
 
@@ -29,8 +30,7 @@ pub struct Way {
 /// Server s1 to gateway d1 by VXLAN over rail A, bridged to the LAN there.
 pub fn tunnel(lab: &Lab) -> Result<Way> {
     let (server, gateway) = (lab.rail_address("s1", Rail::A)?, lab.rail_address("d1", Rail::A)?);
-    // As an operator would, it leaves room for the 50 bytes that VXLAN adds.
-    let mtu = LAN_MTU.min(lab.layout.rail_mtu - 50);
+    let mtu = inner_mtu(lab);
     lab.namespace("s1")?.script(&format!(
         "ip link add vx0 mtu {mtu} type vxlan id 7 dstport 4789 dev railA local {server} remote {gateway}\n\
          ip addr add {SERVER_ON_LAN}/24 dev vx0\n\
@@ -44,6 +44,26 @@ pub fn tunnel(lab: &Lab) -> Result<Way> {
          ip link set br0 up\n"
     ))?;
     Ok(Way { name: NAME, source: SERVER_ON_LAN, target: LAN_HOST, far_device: "lan0" })
+}
+
+/// Adds s2 to the [`tunnel`], and returns its address. As in any VXLAN overlay, the two servers then reach each other
+/// without the gateway.
+pub fn add_second_server(lab: &Lab) -> Result<Ipv4Addr> {
+    let first = lab.rail_address("s1", Rail::A)?;
+    let second = lab.rail_address("s2", Rail::A)?;
+    let mtu = inner_mtu(lab);
+    lab.namespace("s2")?.script(&format!(
+        "ip link add vx0 mtu {mtu} type vxlan id 7 dstport 4789 dev railA local {second} remote {first}\n\
+         ip addr add {OTHER_SERVER_ON_LAN}/24 dev vx0\n\
+         ip link set vx0 up\n"
+    ))?;
+    lab.script("s1", &format!("bridge fdb append 00:00:00:00:00:00 dev vx0 dst {second}"))?;
+    Ok(OTHER_SERVER_ON_LAN)
+}
+
+/// As an operator would, this leaves room for the 50 bytes that VXLAN adds.
+fn inner_mtu(lab: &Lab) -> u32 {
+    LAN_MTU.min(lab.layout.rail_mtu - 50)
 }
 
 /// Server s1 straight to the LAN host by one cable.

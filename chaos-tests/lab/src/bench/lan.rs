@@ -156,9 +156,12 @@ fn idle_seconds() -> Result<f64> {
 }
 
 fn tcp(lab: &Lab, way: &Way, streams: &str) -> Result<f64> {
-    let (source, target, port) = (way.source.to_string(), way.target.to_string(), IPERF_PORT.to_string());
-    let arguments = ["-c", &target, "-B", &source, "-p", &port, "-P", streams, "-t", TCP_SECONDS, "-O", "1", "--json"];
-    let text = lab.namespace("s1")?.output("iperf3", &arguments)?;
+    iperf(lab, &format!("-c {} -B {} -P {streams}", way.target, way.source))
+}
+
+/// Runs the client on s1, and returns the throughput in Gb/s.
+pub(super) fn iperf(lab: &Lab, options: &str) -> Result<f64> {
+    let text = lab.script("s1", &format!("iperf3 {options} -p {IPERF_PORT} -t {TCP_SECONDS} -O 1 --json"))?;
     let report: Value = serde_json::from_str(&text).context("iperf3 printed invalid JSON")?;
     let bits = report["end"]["sum_received"]["bits_per_second"].as_f64();
     Ok(bits.context("iperf3 did not report the amount received")? / 1e9)

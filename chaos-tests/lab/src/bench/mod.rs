@@ -3,6 +3,7 @@
 
 pub mod api;
 mod cpu;
+mod directions;
 pub mod failover;
 pub mod lan;
 pub mod load;
@@ -25,6 +26,8 @@ pub enum Benchmark {
     Api,
     /// Throughput, packet rate and latency, compared with kernel VXLAN and a veth pair.
     Lan,
+    /// Throughput from the LAN and between two servers, compared with kernel VXLAN.
+    Directions,
     /// Throughput with an access list of 64 rules, compared with none.
     Filters,
     /// Failover gap compared with keepalived; gaps of planned moves.
@@ -33,8 +36,16 @@ pub enum Benchmark {
     Rails,
     /// Failover gaps when a director with 4,000 vNICs loses power.
     Many,
-    /// vHBA disk performance, compared with direct libiscsi and nbdkit.
+    /// Requests per second of a block device and an NBD socket, compared with direct iSCSI.
     Vhba,
+    /// Buffered I/O, fsync and pgbench on ext4.
+    VhbaApplications,
+    /// Disk latency on a busy server.
+    VhbaBusy,
+    /// I/O gap when a disk's home loses power.
+    VhbaFailover,
+    /// Loop devices and SCSI disks, compared with open-iscsi. Runs only in the guest, and only if named.
+    VhbaGuest,
     /// I/O gap when an array portal stops responding.
     Portals,
     /// Guarantees and limits on congested links, compared with the same run without QoS.
@@ -77,15 +88,21 @@ pub fn run(options: &BenchOptions) -> Result<()> {
         Benchmark::Api => api::run(sides),
         Benchmark::Lan => lan::run(sides),
         Benchmark::Failover => failover::run(sides),
-        Benchmark::Filters if sides.twinrail => lan::filters(),
-        Benchmark::Filters => Ok(()),
-        Benchmark::Rails if sides.twinrail => planned::rails(),
-        Benchmark::Many if sides.twinrail => many::run(),
-        Benchmark::Portals if sides.twinrail => portals::run(),
-        Benchmark::Idle if sides.twinrail => cpu::idle(),
-        Benchmark::Threads if sides.twinrail => cpu::threads(),
-        Benchmark::Rails | Benchmark::Many | Benchmark::Portals | Benchmark::Idle | Benchmark::Threads => Ok(()),
-        Benchmark::Vhba => vhba::run(sides),
+        Benchmark::Vhba => vhba::requests::run(sides),
         Benchmark::Qos => qos::run(&options.qos, sides),
+        // The remaining benchmarks cannot run without Twinrail.
+        _ if !sides.twinrail => Ok(()),
+        Benchmark::Directions => directions::run(),
+        Benchmark::Filters => lan::filters(),
+        Benchmark::Rails => planned::rails(),
+        Benchmark::Many => many::run(),
+        Benchmark::Portals => portals::run(),
+        Benchmark::Idle => cpu::idle(),
+        Benchmark::Threads => cpu::threads(),
+        Benchmark::VhbaApplications => vhba::applications::run(),
+        Benchmark::VhbaBusy => vhba::busy::run(),
+        Benchmark::VhbaFailover => vhba::failover::run(),
+        Benchmark::VhbaGuest if options.which.is_empty() => Ok(()),
+        Benchmark::VhbaGuest => vhba::guest::run(),
     })
 }

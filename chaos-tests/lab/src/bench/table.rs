@@ -1,5 +1,6 @@
 //! Benchmark output: one table each, and medians.
 
+use anyhow::Result;
 use comfy_table::{CellAlignment, ContentArrangement, Table, presets};
 
 /// A table whose columns but the first are numbers.
@@ -13,6 +14,17 @@ pub fn table(header: &[&str]) -> Table {
         }
     }
     table
+}
+
+/// Returns the results by client and round. The clients take turns, so that a slow moment of the machine affects all.
+pub fn in_turns<C, T>(rounds: usize, clients: &[C], measure: impl Fn(&C) -> Result<T>) -> Result<Vec<Vec<T>>> {
+    let mut results: Vec<Vec<T>> = clients.iter().map(|_| Vec::new()).collect();
+    for _ in 0..rounds {
+        for (client, results) in clients.iter().zip(&mut results) {
+            results.push(measure(client)?);
+        }
+    }
+    Ok(results)
 }
 
 /// The middle value, or the mean of the two middle values; 0 for an empty list.

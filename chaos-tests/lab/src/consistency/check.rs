@@ -14,7 +14,7 @@ use crate::layout::ARRAY;
 use crate::measure::clock::{MILLISECOND, milliseconds};
 use crate::scenario::RETURNS_WITHIN;
 use crate::setting::load_rest;
-use crate::storage::{PROFILE, VHBA, plan_disk, port};
+use crate::storage::{Interface, PROFILE, VHBA, plan_disk, port};
 use crate::{Cli, Lab, Layout};
 
 pub const LUN: u16 = 1;
@@ -24,7 +24,7 @@ const PRINTED: usize = 10;
 /// One run.
 #[derive(Clone, Debug)]
 pub struct CheckOptions {
-    /// What the load and the faults are drawn from.
+    /// What the load and the faults are drawn from. It also selects the [`Interface`].
     pub seed: u64,
     pub takeovers: usize,
     pub array: Make,
@@ -44,11 +44,12 @@ pub fn run(options: &CheckOptions) -> Result<Verdict> {
         let trial = toml::Table::from_iter([("skip_fence".to_owned(), true.into())]);
         layout.director_extra.insert("trial".to_owned(), trial.into());
     }
-    Lab::with(layout, |lab| {
+    let interface = Interface::for_seed(options.seed);
+    Lab::with(interface.enable(layout), |lab| {
         let cli = lab.start_cluster()?;
         let _array = start_array(lab, &cli, options)?;
         cli.run(&format!("profile deploy {PROFILE} --server s1"))?;
-        let load = RunningLoad::start_paced(&lab.export(&cli, LUN)?, options.seed, load_rest())?;
+        let load = RunningLoad::start_paced(&interface.path(lab, &cli, LUN)?, options.seed, load_rest())?;
         load.shared.set_epoch(cli.vhba(VHBA)?.epoch()?);
         if options.no_quorum {
             without_quorum::begin(lab, &cli)?;

@@ -21,7 +21,7 @@ pub struct Reply {
     pub result: Result<Vec<u8>, u32>,
 }
 
-/// A disk that takes many commands at a time. Its twins: an NBD export ([`super::nbd::NbdDisk`]), and in tests one in memory.
+/// A disk that takes many commands at a time. It is an NBD export, a block device, or in tests a disk in memory.
 pub trait Disk {
     /// Begins a command. An error: the disk is gone.
     fn submit(&mut self, cookie: Cookie, request: Request) -> Result<()>;

@@ -6,7 +6,7 @@
 //!      Load           faults ──▶ lab: takeovers of the disk's home
 //!   48 in flight         │
 //!        │               └── the epoch, which goes into what is written
-//!      Disk: an NBD export, or one in memory that misbehaves
+//!      Disk: an NBD export, a block device, or one in memory that misbehaves
 //!        │
 //!      Model: what each block may hold        Verdict: stale, lost, torn, errors, gaps
 //! ```
@@ -15,6 +15,7 @@
 //! a real export or, in tests, an in-memory disk with a fault that the model must find.
 
 pub mod check;
+mod device;
 pub mod disk;
 pub mod faults;
 pub mod gaps;

@@ -1,5 +1,6 @@
 //! A load that runs on its own thread until it is stopped, and then reads every block once more.
 
+use std::os::unix::fs::FileTypeExt;
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -9,6 +10,8 @@ use std::time::Duration;
 use anyhow::{Context, Result, anyhow, ensure};
 
 use super::block::BLOCK;
+use super::device::DeviceDisk;
+use super::disk::Disk;
 use super::load::{Load, Shared, Tally};
 use super::nbd::NbdDisk;
 
@@ -27,15 +30,22 @@ pub struct RunningLoad {
 }
 
 impl RunningLoad {
-    /// On the NBD export of a disk that is all zeros.
-    pub fn start(export: &Path, seed: u64) -> Result<Self> {
-        Self::start_paced(export, seed, Duration::ZERO)
+    /// On the NBD socket or the block device of a disk that is all zeros.
+    pub fn start(path: &Path, seed: u64) -> Result<Self> {
+        Self::start_paced(path, seed, Duration::ZERO)
     }
 
     /// The same with a rest after each turn: beside other clients on a small machine.
-    pub fn start_paced(export: &Path, seed: u64, rest: Duration) -> Result<Self> {
-        let disk = NbdDisk::attach(export)?;
-        ensure!(disk.size() >= (BLOCKS * BLOCK) as u64, "the disk is too small: {} bytes", disk.size());
+    pub fn start_paced(path: &Path, seed: u64, rest: Duration) -> Result<Self> {
+        if path.metadata().is_ok_and(|metadata| metadata.file_type().is_block_device()) {
+            DeviceDisk::open(path).and_then(|disk| Self::spawn(disk.size(), disk, seed, rest))
+        } else {
+            NbdDisk::attach(path).and_then(|disk| Self::spawn(disk.size(), disk, seed, rest))
+        }
+    }
+
+    fn spawn(size: u64, disk: impl Disk + Send + 'static, seed: u64, rest: Duration) -> Result<Self> {
+        ensure!(size >= (BLOCKS * BLOCK) as u64, "the disk is too small: {size} bytes");
         let (shared, stop) = (Shared::default(), Arc::new(AtomicBool::new(false)));
         let (load, ends) = (Load::new(disk, BLOCKS, seed, shared.clone()), stop.clone());
         let thread = std::thread::Builder::new().name("load".to_owned()).spawn(move || keep_loading(load, &ends, rest));
@@ -55,7 +65,7 @@ impl RunningLoad {
     }
 }
 
-fn keep_loading(mut load: Load<NbdDisk>, stop: &AtomicBool, rest: Duration) -> Result<Tally> {
+fn keep_loading(mut load: Load<impl Disk>, stop: &AtomicBool, rest: Duration) -> Result<Tally> {
     while !stop.load(Ordering::Relaxed) {
         load.turn().context("the load failed")?;
         std::thread::sleep(rest);

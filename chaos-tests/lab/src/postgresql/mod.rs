@@ -22,7 +22,7 @@ use super::{Cli, Lab, shell};
 pub const SERVERS: [&str; 3] = ["s1", "s2", "s3"];
 /// Outside the range of the LAN's DHCP server.
 pub const ADDRESS: Ipv4Addr = Ipv4Addr::new(10, 70, 0, 10);
-const PROGRAMS: &str = "/usr/lib/postgresql/15/bin";
+pub const PROGRAMS: &str = "/usr/lib/postgresql/15/bin";
 pub const LUN: u16 = 1;
 const MEBIBYTES: u64 = 256;
 

@@ -3,6 +3,7 @@
 mod controllers;
 mod guard;
 mod masking;
+mod overlap;
 mod qualify;
 mod session;
 mod takeovers;
