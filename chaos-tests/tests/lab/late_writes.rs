@@ -83,8 +83,10 @@ fn overtake_a_queued_write(lab: &Lab, export: &str, portal: SocketAddr) -> Resul
     // The agent may identify the volume before it writes, and those small commands must pass.
     drop_packets(lab, ARRAY_NAME, "input", &format!("{} meta length > 1000", packets_to(portal)))?;
     std::thread::scope(|scope| {
-        let writes = scope.spawn(|| qemu_io(server, export, &["write -P 1 0 4k", "write -P 2 0 4k", "flush"]));
-        let queued = format!("ss -Htn dst {portal} | awk '$3 >= 4096'");
+        // LIO refuses the first late command, with the unit attention for the new home's LUN RESET.
+        let commands = ["aio_write 8k 4k", "aio_write -P 1 0 4k", "aio_flush", "write -P 2 0 4k", "flush"];
+        let writes = scope.spawn(move || qemu_io(server, export, &commands));
+        let queued = format!("ss -Htn dst {portal} | awk '$3 >= 8192'");
         wait_until(WITHIN, "the write to be queued", || Ok(!lab.script("d1", &queued)?.trim().is_empty()))?;
         lab.pause("d1")?;
         writes.join().expect("the thread does not panic")
