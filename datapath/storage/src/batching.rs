@@ -8,20 +8,28 @@ use twinrail_datapath_sys::set_batching;
 
 /// This number of commands of one vHBA is a deep queue.
 const DEEP: usize = 4;
+/// The same for a thread that yields to a server's applications, which may keep the CPU for a whole time slice.
+const DEEP_BESIDE_APPLICATIONS: usize = 16;
 /// A deep queue runs empty now and then.
 const DEEP_FOR: Nanos = 10_000_000;
 
 /// Of one thread, which makes all calls itself.
 #[derive(Debug, Default)]
 pub struct Batching {
+    yields_to_applications: bool,
     until: Nanos,
     is_on: bool,
 }
 
 impl Batching {
+    pub fn on_server(is_realtime: bool) -> Self {
+        Self { yields_to_applications: !is_realtime, ..Self::default() }
+    }
+
     /// `depth`: the commands in flight of the busiest vHBA, or of the thread's client.
     pub fn before_wait(&mut self, depth: usize, now: Nanos) {
-        if depth >= DEEP {
+        let deep = if self.yields_to_applications { DEEP_BESIDE_APPLICATIONS } else { DEEP };
+        if depth >= deep {
             self.until = now + DEEP_FOR;
         }
         let is_wanted = now < self.until;
@@ -48,11 +56,12 @@ mod tests {
 
     #[test]
     fn a_thread_batches_while_its_queue_is_deep() {
-        let mut batching = Batching::default();
-        let policies = [(DEEP - 1, 0), (DEEP, 1), (0, DEEP_FOR), (1, DEEP_FOR + 1)].map(|(depth, now)| {
-            batching.before_wait(depth, now);
-            policy()
-        });
-        assert_eq!(policies, ["0", "3", "3", "0"]);
+        for (mut batching, deep) in [(Batching::default(), 4), (Batching::on_server(false), 16)] {
+            let policies = [(deep - 1, 0), (deep, 1), (0, DEEP_FOR), (1, DEEP_FOR + 1)].map(|(depth, now)| {
+                batching.before_wait(depth, now);
+                policy()
+            });
+            assert_eq!(policies, ["0", "3", "3", "0"]);
+        }
     }
 }

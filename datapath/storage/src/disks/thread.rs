@@ -71,7 +71,9 @@ impl Thread {
 
     pub fn run(mut self) {
         let _ending = Ending(Arc::clone(&self.shared));
-        if Priority::Disks.take() {
+        let is_realtime = Priority::Disks.take();
+        self.batching = Batching::on_server(is_realtime);
+        if is_realtime {
             // A real-time thread that polls would keep applications from its CPU.
             self.polling = Polling::new(PollPermit::default());
         } else {

@@ -107,7 +107,6 @@ impl Connection {
     }
 
     fn run(self: Arc<Self>, devices: &[Arc<dyn BlockDevice>]) {
-        Priority::Disks.take();
         let mut room = vec![0; READ];
         match self.serve(devices, &mut room) {
             Ok(end) => tracing::debug!(%end, "nbd: connection closed"),
@@ -119,7 +118,7 @@ impl Connection {
     }
 
     fn serve(self: &Arc<Self>, devices: &[Arc<dyn BlockDevice>], room: &mut [u8]) -> io::Result<End> {
-        let mut batching = Batching::default();
+        let mut batching = Batching::on_server(Priority::Disks.take());
         loop {
             let in_flight = lock(&self.state).engine.in_flight();
             batching.before_wait(in_flight, awake_ns());
