@@ -36,6 +36,7 @@ help:
 	@echo 'make chaos SOAK=1    run for an hour, and check that memory, descriptors, threads and disk use stay flat'
 	@echo 'make chaos POSTGRESQL=1   check that a PostgreSQL database on a profile recovers from each fault'
 	@echo 'make chaos GRACE=1   inject the faults into a cluster with a quorum grace'
+	@echo 'make chaos INTERFACE=loop-device   check the disk through a block device instead of NBD; also for vhba-check'
 	@echo 'make scale           measure a failover with SERVERS=100 servers and a hello interval of HELLO=100 ms'
 	@echo 'make bench           run bench-api, bench-lan, bench-failover, bench-vhba, bench-qos and bench-cpu'
 	@echo 'make bench-vhba-guest   compare loop devices and SCSI disks with open-iscsi, under QEMU'
@@ -136,12 +137,12 @@ vhba-check: release
 	@$(if $(filter lio,$(ARRAY)),$(DEPS) guest)
 	@$(if $(filter lio,$(ARRAY)),TWINRAIL_LAB_EMULATED=1 target/release/guest run --timeout 14400 --) \
 		target/release/vhba-check --array $(ARRAY) --seed $(or $(SEED),$(CHECK_SEEDS)) --takeovers $(TAKEOVERS) \
-		$(if $(NO_QUORUM),--no-quorum)
+		$(if $(NO_QUORUM),--no-quorum) $(INTERFACE:%=--interface %)
 
 # MINUTES, SEED, FAULTS, ROUNDS, DIRECTORS, INVARIANTS, SCHEDULE, OLD_BINARY, REPORT: see `target/release/chaos --help`.
 chaos: release
 	@$(if $(POSTGRESQL),$(DEPS) postgresql)
-	@target/release/chaos $(if $(POSTGRESQL),--postgresql) $(if $(GRACE),--grace) \
+	@target/release/chaos $(if $(POSTGRESQL),--postgresql) $(if $(GRACE),--grace) $(INTERFACE:%=--interface %) \
 		$(if $(SCHEDULE)$(ROUNDS),,--minutes $(or $(MINUTES),$(if $(SOAK),60,10))) $(if $(ROUNDS),--rounds $(ROUNDS)) \
 		$(if $(SEED),--seed $(SEED)) $(if $(FAULTS),--faults $(FAULTS)) $(if $(INVARIANTS),--invariants $(INVARIANTS)) \
 		$(if $(DIRECTORS),--directors $(DIRECTORS)) $(if $(SOAK),--soak) $(if $(USER_SPACE),--user-space) \

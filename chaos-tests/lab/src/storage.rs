@@ -144,18 +144,14 @@ impl Cli {
 }
 
 /// How a client reaches a disk.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, clap::ValueEnum)]
 pub enum Interface {
+    #[default]
     NbdSocket,
     LoopDevice,
 }
 
 impl Interface {
-    /// Randomised checks use both.
-    pub fn for_seed(seed: u64) -> Self {
-        if seed.is_multiple_of(2) { Self::LoopDevice } else { Self::NbdSocket }
-    }
-
     pub fn enable(self, layout: Layout) -> Layout {
         if self == Self::LoopDevice { layout.with_loop_devices() } else { layout }
     }

@@ -7,11 +7,12 @@ use clap::Parser;
 use twinrail_lab::array::{Make, Slowness};
 use twinrail_lab::consistency::check::{self, CheckOptions};
 use twinrail_lab::remnants;
+use twinrail_lab::storage::Interface;
 
 #[derive(Parser)]
 #[command(about = "Verify a vHBA's disk under load during takeovers. Fails if a read returns wrong data")]
 struct Options {
-    /// Comma-separated seeds for the load and the faults, one run each. Even seeds use a loop device, and odd seeds NBD.
+    /// Comma-separated seeds for the load and the faults, one run each.
     #[arg(long, value_delimiter = ',', default_value = "1")]
     seed: Vec<u64>,
     /// Takeovers for each seed.
@@ -20,6 +21,9 @@ struct Options {
     /// The iSCSI target to use as the array.
     #[arg(long, value_enum, default_value_t = Make::Tgt)]
     array: Make,
+    /// How the load reaches the disk.
+    #[arg(long, value_enum, default_value_t)]
+    interface: Interface,
     /// Disable fencing, to confirm that the check detects stale reads.
     #[arg(long)]
     skip_fence: bool,
@@ -52,8 +56,9 @@ fn run(options: &Options) -> Result<bool> {
             _ if options.harsh => Slowness::harsh(seed),
             _ => Slowness::usual(seed),
         };
-        let Options { takeovers, skip_fence, no_quorum, array, .. } = *options;
-        let options = CheckOptions { seed, takeovers, array, slowness, skip_fence, no_quorum, until_violation: false };
+        let Options { takeovers, skip_fence, no_quorum, array, interface, .. } = *options;
+        let options =
+            CheckOptions { seed, interface, takeovers, array, slowness, skip_fence, no_quorum, until_violation: false };
         let verdict = check::run(&options)?;
         println!("seed {seed}: {verdict}");
         clean &= verdict.is_clean();

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use clap::Args;
+use twinrail_lab::storage::Interface;
 
 use super::faults::{self, Fault};
 use super::invariants::{self, Invariant};
@@ -54,6 +55,9 @@ pub struct Options {
     /// Use the user-space datapath on all machines.
     #[arg(long)]
     pub user_space: bool,
+    /// How the block checker reaches its disk.
+    #[arg(long, value_enum, default_value_t, conflicts_with = "postgresql")]
+    pub interface: Interface,
     /// Run PostgreSQL on a protected profile, with the faults and invariants of applications.
     #[arg(long, conflicts_with_all = ["soak", "old_binary"])]
     pub postgresql: bool,
@@ -72,6 +76,7 @@ pub struct Plan {
     pub length: Length,
     pub directors: u8,
     pub user_space: bool,
+    pub interface: Interface,
     pub soak: bool,
     pub postgresql: bool,
     pub grace: bool,
@@ -129,6 +134,7 @@ impl Options {
             postgresql: self.postgresql,
             grace: self.grace,
             user_space: self.user_space,
+            interface: self.interface,
             faults,
             steps,
             invariants,

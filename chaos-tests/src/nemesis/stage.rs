@@ -12,7 +12,7 @@ use twinrail_lab::consistency::running::RunningLoad;
 use twinrail_lab::layout::{IPOIB_MTU, LAN_HOST_NAME, RailFamily};
 use twinrail_lab::measure::clock::{self, Nanos};
 use twinrail_lab::scenario::{DEVICES, Scenario, eventually};
-use twinrail_lab::storage::{Interface, PROFILE, VHBA, add_array};
+use twinrail_lab::storage::{PROFILE, VHBA, add_array};
 use twinrail_lab::{Lab, Layout, sick};
 use twinrail_proto::domain::DirectorRole;
 
@@ -57,7 +57,7 @@ pub struct Stage {
 
 impl Stage {
     pub fn set(plan: &Plan) -> Result<Self> {
-        let usual = Interface::for_seed(plan.seed).enable(layout(plan));
+        let usual = plan.interface.enable(layout(plan));
         // An older build may not know `[security]`.
         let secure = usual.secure && plan.old_program.is_none();
         let layout = Layout { san: true, secure, small_disk: Some((SMALL_DISK.0.to_owned(), SMALL_DISK.1)), ..usual };
@@ -92,7 +92,7 @@ impl Stage {
         }
         let array = add_array(lab, &cli, Some(Slowness::usual(plan.seed)), &[(LUN, MEBIBYTES)])?;
         cli.run(&format!("profile deploy {PROFILE} --server {DISK_SERVER}"))?;
-        let disk = Interface::for_seed(plan.seed).path(lab, &cli, LUN)?;
+        let disk = plan.interface.path(lab, &cli, LUN)?;
         let macs =
             cards.iter().map(|it| it.vnic.mac.parse().context("invalid vNIC MAC")).collect::<Result<Vec<_>>>()?;
         let [own, .., foreign] = macs[..] else { anyhow::bail!("at least two vNICs are required") };

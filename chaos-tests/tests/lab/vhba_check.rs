@@ -6,6 +6,7 @@ use twinrail_lab::array::{Make, Slowness};
 use twinrail_lab::consistency::check::{CheckOptions, run};
 use twinrail_lab::remnants;
 use twinrail_lab::setting::setting;
+use twinrail_lab::storage::Interface;
 
 /// Each kind once; in the guest more of them, since nothing else tries RDMA so hard.
 const TAKEOVERS: usize = 6;
@@ -34,8 +35,8 @@ fn nothing_is_lost_or_overwritten_through_takeovers_without_a_quorum() -> Result
 pub fn stays_consistent_without_a_quorum(array: Make, slowness: Slowness) -> Result<()> {
     let _place = remnants::place()?;
     let options = CheckOptions {
-        // An even seed uses a loop device.
         seed: 2,
+        interface: Interface::LoopDevice,
         takeovers: 3,
         array,
         slowness,
@@ -66,6 +67,7 @@ pub fn stays_consistent(array: Make, slowness: Slowness, takeovers: usize) -> Re
     let _place = remnants::place()?;
     let options = CheckOptions {
         seed: 1,
+        interface: Interface::NbdSocket,
         takeovers,
         array,
         slowness,
@@ -90,8 +92,16 @@ fn control(array: Make, slowness: fn(u64) -> Slowness, no_quorum: bool) -> Resul
     let _place = remnants::place()?;
     for seed in CONTROL_SEEDS {
         let (slowness, takeovers) = (slowness(seed), CONTROL_TAKEOVERS);
-        let options =
-            CheckOptions { seed, takeovers, array, slowness, skip_fence: true, no_quorum, until_violation: true };
+        let options = CheckOptions {
+            seed,
+            interface: Interface::NbdSocket,
+            takeovers,
+            array,
+            slowness,
+            skip_fence: true,
+            no_quorum,
+            until_violation: true,
+        };
         let verdict = run(&options)?;
         println!("without a fence: {verdict}");
         ensure!(verdict.torn == 0, "no fence is missing that keeps blocks whole: {verdict}");

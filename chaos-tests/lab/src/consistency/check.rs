@@ -24,8 +24,9 @@ const PRINTED: usize = 10;
 /// One run.
 #[derive(Clone, Debug)]
 pub struct CheckOptions {
-    /// What the load and the faults are drawn from. It also selects the [`Interface`].
+    /// What the load and the faults are drawn from.
     pub seed: u64,
+    pub interface: Interface,
     pub takeovers: usize,
     pub array: Make,
     pub slowness: Slowness,
@@ -44,7 +45,7 @@ pub fn run(options: &CheckOptions) -> Result<Verdict> {
         let trial = toml::Table::from_iter([("skip_fence".to_owned(), true.into())]);
         layout.director_extra.insert("trial".to_owned(), trial.into());
     }
-    let interface = Interface::for_seed(options.seed);
+    let interface = options.interface;
     Lab::with(interface.enable(layout), |lab| {
         let cli = lab.start_cluster()?;
         let _array = start_array(lab, &cli, options)?;

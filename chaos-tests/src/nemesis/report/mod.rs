@@ -21,6 +21,7 @@ use std::process::Command;
 use anyhow::{Context, Result};
 use twinrail_lab::programs::Programs;
 use twinrail_lab::shell;
+use twinrail_lab::storage::Interface;
 
 use super::options::{Length, Plan, USUAL_DIRECTORS};
 use super::run::Outcome;
@@ -50,6 +51,7 @@ pub fn reproduction(plan: &Plan, rounds: usize) -> String {
     let modes = [
         (plan.soak, " SOAK=1"),
         (plan.user_space, " USER_SPACE=1"),
+        (plan.interface == Interface::LoopDevice, " INTERFACE=loop-device"),
         (plan.postgresql, " POSTGRESQL=1"),
         (plan.grace, " GRACE=1"),
     ];

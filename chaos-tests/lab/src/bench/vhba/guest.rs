@@ -47,11 +47,13 @@ pub fn run() -> Result<()> {
         println!("Block devices on an array with a latency of {LATENCY:?}; median of {ROUNDS} rounds");
         let mut out = table(&["", clients[0].name, clients[1].name, clients[2].name]);
         for job in JOB.in_both_directions() {
+            println!("measuring {job}");
             let rates = in_turns(ROUNDS, &clients, |client| client.run(lab, job, ""))?;
             out.add_row([job.to_string()].into_iter().chain(cells(&rates)));
         }
         format(lab, &clients[0].disk)?;
         for job in FILE_JOBS {
+            println!("measuring {}", job.name);
             let rates = in_turns(ROUNDS, &clients, |client| {
                 // The three devices are the same LUN.
                 lab.script("s1", &format!("blockdev --flushbufs {}", client.disk))?;
