@@ -48,9 +48,11 @@ pub mod liveness;
 mod neighbours;
 mod outbox;
 mod parts;
+mod path_loss;
 mod path_mtu;
 mod peer;
 mod periodic;
+mod ping;
 mod priority;
 mod prober;
 mod qos;
@@ -84,7 +86,8 @@ pub use lease::{Grant, Lease, Pause, StallGuard};
 pub use liveness::DownCause;
 pub use neighbours::{announce_addresses, probe_address};
 pub use path_mtu::LowMtu;
-pub use peer::{Machine, PathState, Peer};
+pub use peer::{Machine, PathState, Peer, PeerPaths};
+pub use ping::Pinger;
 pub use priority::Priority;
 pub use prober::DORMANT_HELLO_INTERVAL;
 pub use qos::{
@@ -97,9 +100,9 @@ pub use server::SteppedServer;
 pub use server::{Carried, ServerAdapter, ServerDatapath, ServerTable};
 pub use tempo::Tempo;
 pub use twinrail_datapath_sys::{
-    InterfaceAddress, LinkTraffic, WatchdogDevice, begin_connection, device_of_address, interface_addresses,
-    interface_index, link_speed, link_traffic, load_kernel, mark_control_stream, monotonic_ns, mtu_of_address,
-    remove_moved_links, run_at_normal_priority,
+    InterfaceAddress, LinkTraffic, WatchdogDevice, begin_connection, device_of_address, discard_on_close,
+    interface_addresses, interface_index, link_speed, link_traffic, listen_on_rail, load_kernel, mark_control_stream,
+    monotonic_ns, mtu_of_address, remove_moved_links, run_at_normal_priority,
 };
 pub use waiter::{Bell, Waiter};
 pub use way::{Detour, detour};

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU32, AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use twinrail_proto::domain::{Name, Rail, RailAddresses};
+use twinrail_proto::domain::{Name, PathQuality, PathReading, Rail, RailAddresses};
 
 use crate::Cause;
 use crate::error::Problem;
@@ -17,6 +17,8 @@ use crate::rail::{Nanos, udp};
 
 /// What VXLAN puts between UDP and a frame.
 pub(crate) const TUNNEL_HEADER: u32 = 8;
+/// See [`PathQuality::needs_patience`]. With 50 % loss, twelve packets in a row are lost once in 4,096.
+const PATIENCE_FACTOR: Nanos = 4;
 
 /// A machine that hellos are exchanged with.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -49,6 +51,39 @@ pub struct PathState {
     pub goodbye: bool,
     /// When the peer's kernel last reported that no process listens for hellos.
     pub refused_ns: Option<Nanos>,
+    /// See [`PeerPaths::set_quality`].
+    pub quality: Option<PathQuality>,
+}
+
+/// The two paths to a peer, for the task that grades them.
+pub struct PeerPaths(Arc<PeerEntry>);
+
+impl PeerPaths {
+    pub fn machine(&self) -> &Machine {
+        &self.0.machine
+    }
+
+    pub fn addresses(&self) -> RailAddresses {
+        self.0.addresses
+    }
+
+    pub fn readings(&self) -> [PathReading; 2] {
+        self.0.paths.each_ref().map(|path| PathReading { up: path.is_up(), ..*lock(&path.reading) })
+    }
+
+    /// Frames use the rails whose links have the best grade.
+    pub fn set_quality(&self, qualities: [Option<PathQuality>; 2]) {
+        for (path, quality) in self.0.paths.iter().zip(qualities) {
+            *lock(&path.quality) = quality;
+            let PathQuality { grades, needs_patience, .. } = quality.unwrap_or_default();
+            path.grade.store(grades.link as u8, Ordering::Relaxed);
+            path.needs_patience.store(needs_patience, Ordering::Relaxed);
+        }
+    }
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// The tunnel on one path, as the peer's last hello tells.
@@ -93,7 +128,14 @@ pub(crate) struct PathCell {
     pub beacon_interval: AtomicU64,
     /// The peer's last hello came from a release whose beacons do not follow the timing.
     pub has_fixed_beacons: AtomicBool,
+    /// From the peer's last hello.
+    pub lacks_lease: AtomicBool,
     tunnel: AtomicU8,
+    reading: Mutex<PathReading>,
+    quality: Mutex<Option<PathQuality>>,
+    /// These copies from `quality` are read for each frame or hello.
+    grade: AtomicU8,
+    needs_patience: AtomicBool,
 }
 
 #[derive(Debug)]
@@ -134,6 +176,18 @@ impl std::fmt::Display for Machine {
 impl PathCell {
     pub fn is_up(&self) -> bool {
         self.up.load(Ordering::Relaxed)
+    }
+
+    /// Never waits: a reading that is skipped is part of the next one.
+    pub fn offer_reading(&self, reading: PathReading) {
+        if let Ok(mut current) = self.reading.try_lock() {
+            *current = reading;
+        }
+    }
+
+    /// Multiplies the times after which the peer counts as silent.
+    pub fn patience_factor(&self) -> Nanos {
+        if self.needs_patience.load(Ordering::Relaxed) { PATIENCE_FACTOR } else { 1 }
     }
 
     pub fn limit(&self) -> u32 {
@@ -181,7 +235,7 @@ impl PeerEntry {
     /// The rail for a flow. `heard` has a bit for each rail on which beacons arrive, or is 0 without a tunnel: beacons
     /// reveal a cut rail before hellos do.
     pub fn rail_for(&self, flow: u32, heard: u8) -> Result<Rail, Cause> {
-        match prefer(self.usable_rails(), heard) {
+        match prefer(prefer(self.usable_rails(), heard), self.best_rails()) {
             0 => Err(Cause::PathDown),
             1 => Ok(Rail::A),
             2 => Ok(Rail::B),
@@ -196,11 +250,18 @@ impl PeerEntry {
         prefer(rails(PathCell::is_up), rails(|it| it.reduced().is_none()))
     }
 
-    /// A bit for each usable rail that is [`PathCell::prompt`]. None: the peer does not stand by in user space.
+    /// A bit for each rail whose grade is no worse than the other's. The other remains the fallback.
+    pub fn best_rails(&self) -> u8 {
+        let [a, b] = self.paths.each_ref().map(|path| path.grade.load(Ordering::Relaxed));
+        u8::from(a <= b) | u8::from(b <= a) << 1
+    }
+
+    /// A bit for each of the best usable rails that are [`PathCell::prompt`]. None: the peer does not stand by in user
+    /// space.
     pub fn prompt_rails(&self) -> Option<u8> {
         let [a, b] = self.paths.each_ref().map(|it| u8::from(it.prompt.load(Ordering::Relaxed)));
         let stands_by = self.paths.iter().any(|it| it.is_up() && it.stands_by.load(Ordering::Relaxed));
-        stands_by.then(|| (a | b << 1) & self.usable_rails())
+        stands_by.then(|| prefer((a | b << 1) & self.usable_rails(), self.best_rails()))
     }
 
     pub fn is_reachable(&self) -> bool {
@@ -230,13 +291,14 @@ impl PeerEntry {
                 low_mtu: cell.reduced().filter(|_| cell.is_up()).map(|it| LowMtu { configured, passes: it + headers }),
                 goodbye: cell.goodbye.load(Ordering::Relaxed),
                 refused_ns: Some(cell.refused.load(Ordering::Relaxed)).filter(|&it| it > 0),
+                quality: *lock(&cell.quality),
             }
         })
     }
 }
 
 /// The `rails` that are also `preferred`, or all of them if none is.
-fn prefer(rails: u8, preferred: u8) -> u8 {
+pub(crate) fn prefer(rails: u8, preferred: u8) -> u8 {
     if rails & preferred == 0 { rails } else { rails & preferred }
 }
 
@@ -300,6 +362,10 @@ impl PeerTable {
 
     pub fn have_cells(&self) -> bool {
         self.entries.iter().all(|it| it.cell.is_some())
+    }
+
+    pub fn peer_paths(&self) -> Vec<PeerPaths> {
+        self.entries.iter().cloned().map(PeerPaths).collect()
     }
 
     pub fn states(&self) -> Vec<PathState> {

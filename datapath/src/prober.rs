@@ -1,11 +1,12 @@
 //! The prober, which sends and evaluates hellos on every path. It runs in the thread that receives from the rails.
 
 use std::collections::BTreeMap;
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
-use twinrail_proto::domain::Rail;
+use twinrail_proto::domain::{PathReading, Rail};
 use twinrail_proto::rail::{HEADER_LENGTH, Header, Hello, Incarnation, Kind, Tunnel};
 
 use crate::arena::{Arena, Piece};
@@ -17,10 +18,11 @@ use crate::kernel::{Cell, KernelDatapath, LATELY, beacon_interval};
 use crate::liveness::{Change, Liveness};
 use crate::outbox::Outbox;
 use crate::parts::Shared;
+use crate::path_loss::PathLoss;
 use crate::path_mtu::{PathMtu, SMALLEST_DATAGRAM};
 use crate::peer::{PathCell, PeerEntry, PeerTable, TUNNEL_HEADER, TunnelState};
 use crate::qos::OwnGrants;
-use crate::rail::{Nanos, Outgoing, udp};
+use crate::rail::{Nanos, Outgoing, RailSender, udp};
 use crate::tempo::SharedTempo;
 
 /// Each hello to a machine that is off makes the kernel broadcast for its address, so hellos back off after this
@@ -40,6 +42,9 @@ const MTU_EVERY: Nanos = 1_000_000_000;
 /// get lost under load.
 const FRAMES_COUNT_FOR: Nanos = 1_000_000_000;
 
+/// The gap that an overflow leaves is seen only with a later hello.
+const OVERLOAD_HELLOS: Nanos = 3;
+
 pub(crate) struct Prober {
     header: Header,
     role: Role,
@@ -47,7 +52,8 @@ pub(crate) struct Prober {
     keyring: Keyring,
     accepts_udp_super_frames: bool,
     grants: Arc<OwnGrants>,
-    sequence: u32,
+    overloaded_until: Nanos,
+    pub lacks_lease: bool,
     /// See [`Hello::forwards`].
     pub forwards: Option<bool>,
     peers: Vec<Peer>,
@@ -68,6 +74,7 @@ struct Peer {
     /// For each path, if its last hello offered to forward.
     overdue_after: [Option<Nanos>; 2],
     mtus: [PathMtu; 2],
+    losses: [PathLoss; 2],
     backoffs: [Backoff; 2],
 }
 
@@ -100,7 +107,8 @@ impl Prober {
             keyring: shared.keyring.clone(),
             accepts_udp_super_frames: shared.accepts_udp_super_frames,
             grants: Arc::clone(&shared.grants),
-            sequence: 0,
+            overloaded_until: 0,
+            lacks_lease: false,
             forwards: (role == Role::Director && kernel.is_none() && shared.stands_by).then_some(false),
             peers: Vec::new(),
             entries: Vec::new(),
@@ -127,6 +135,7 @@ impl Prober {
             trusted_at: [0; 2],
             overdue_after: [None; 2],
             mtus: Default::default(),
+            losses: Default::default(),
             backoffs: Default::default(),
         };
         self.peers =
@@ -144,6 +153,12 @@ impl Prober {
 
     pub fn on_probe(&mut self, peer: u32, rail: Rail, size: usize, now: Nanos) {
         self.peers[peer as usize].mtus[rail.index()].on_probe(size, now);
+        self.peers[peer as usize].losses[rail.index()].on_probe();
+    }
+
+    /// This machine cannot keep up with what it receives.
+    pub fn on_overload(&mut self, now: Nanos) {
+        self.overloaded_until = now + OVERLOAD_HELLOS * self.tempo.hello_interval();
     }
 
     /// Frames came that anybody may have sent.
@@ -160,6 +175,7 @@ impl Prober {
         let known = &mut self.peers[peer as usize];
         known.trusted_at[rail.index()] = now;
         if known.process.replace(from).is_some_and(|it| it != from) {
+            known.losses.iter_mut().for_each(PathLoss::on_restart);
             (self.events)(Event::Restarted { peer: self.entries[peer as usize].machine.clone() });
         }
         let change = known.paths[rail.index()].on_message(from, now);
@@ -179,7 +195,8 @@ impl Prober {
             (self.events)(Event::SetBack);
         }
         let interval = u64::from(hello.interval_us) * 1_000;
-        path.set_patience(self.tempo.patience(interval));
+        let factor = self.entries[peer as usize].paths[rail.index()].patience_factor();
+        path.set_patience(factor * self.tempo.patience(interval));
         let change = path.on_hello(hello, now);
         if change == Some(Change::Up) {
             outbox.sender(rail).refresh();
@@ -188,12 +205,13 @@ impl Prober {
         self.entries[peer as usize].paths.iter().for_each(|it| it.goodbye.store(hello.going, Relaxed));
         let cell = &self.entries[peer as usize].paths[rail.index()];
         cell.accepts_udp_super_frames.store(hello.udp_super_frames, Relaxed);
+        cell.lacks_lease.store(hello.lacks_lease, Relaxed);
         cell.stands_by.store(hello.forwards.is_some(), Relaxed);
         cell.has_fixed_beacons.store(!hello.paced_beacons, Relaxed);
         let beacons_every = if hello.paced_beacons { beacon_interval(self.tempo.expected_of(interval)) } else { 0 };
         cell.beacon_interval.store(beacons_every, Relaxed);
         self.peers[peer as usize].overdue_after[rail.index()] =
-            (hello.forwards == Some(true)).then(|| self.tempo.overdue_after(interval));
+            (hello.forwards == Some(true)).then(|| factor * self.tempo.overdue_after(interval));
         cell.grant_kbps.store(hello.grant_kbps.unwrap_or(0), Relaxed);
         let ignores_mtu = hello.probed.is_none() && outbox.sender(rail).limit() != hello.receives;
         cell.set_tunnel(match hello.tunnel {
@@ -202,7 +220,23 @@ impl Prober {
             Tunnel::Deaf => TunnelState::Deaf,
             Tunnel::Hears => TunnelState::Hears,
         });
+        self.measure(peer, rail, hello, now);
         self.apply(peer, rail, change, now);
+    }
+
+    fn measure(&mut self, peer: u32, rail: Rail, hello: &Hello, now: Nanos) {
+        let has_tunnel = hello.tunnel == Tunnel::Hears && self.tunnel(peer, rail, now) == Tunnel::Hears;
+        let known = &mut self.peers[peer as usize];
+        let loss = &mut known.losses[rail.index()];
+        loss.on_hello(hello, now < self.overloaded_until, now);
+        self.entries[peer as usize].paths[rail.index()].offer_reading(PathReading {
+            up: true,
+            process: loss.outgoing.and(known.process).map(Incarnation::get),
+            incoming: loss.incoming,
+            outgoing: loss.outgoing.unwrap_or_default(),
+            round_trip: known.paths[rail.index()].round_trip().map(Duration::from_nanos),
+            has_tunnel,
+        });
     }
 
     /// Sends the probes that are due, and updates the path's limit.
@@ -213,13 +247,7 @@ impl Prober {
         match hello.probed {
             Some(reported) if known.paths[rail.index()].is_up() => {
                 for size in mtu.on_hello(reported, (limit, udp::headers(to)), now) {
-                    let Some(slot) = arena.take() else { break };
-                    let padding = Piece::new(slot, 0..size as usize - HEADER_LENGTH);
-                    // The buffer still holds an earlier frame.
-                    arena.bytes_mut(slot)[padding.range()].fill(0);
-                    let head = Head::EMPTY.with(&Header { kind: Kind::Probe, ..self.header }.encode());
-                    sender.post_control(arena, Outgoing { to, limit, class: 0, head, body: Some(padding) });
-                    arena.release(slot);
+                    send_probe(arena, sender, self.header, to, size);
                 }
             }
             Some(_) => mtu.on_down(),
@@ -245,7 +273,6 @@ impl Prober {
 
     /// The interval is over: judges every path, and says hello on it. `judge`: everything that had come was seen.
     pub fn tick(&mut self, arena: &mut Arena, outbox: &mut Outbox, judge: bool, now: Nanos) {
-        self.sequence = self.sequence.wrapping_add(1);
         self.read_mtus(outbox, now);
         for peer in 0..self.peers.len() as u32 {
             for rail in Rail::ALL {
@@ -311,11 +338,15 @@ impl Prober {
         Liveness::new(self.header.incarnation, self.tempo.patience(0))
     }
 
-    fn say_hello(&self, arena: &mut Arena, outbox: &mut Outbox, peer: u32, rail: Rail, going: bool, now: Nanos) {
+    fn say_hello(&mut self, arena: &mut Arena, outbox: &mut Outbox, peer: u32, rail: Rail, going: bool, now: Nanos) {
+        let to = self.entries[peer as usize].addresses.on(rail);
+        let (sequence, is_probe_due) = self.peers[peer as usize].losses[rail.index()].next_hello(now);
         let liveness = &self.peers[peer as usize].paths[rail.index()];
+        let wants_probe = is_probe_due && liveness.is_up() && outbox.sender(rail).needs_probes();
+        let follows_probe = wants_probe && send_probe(arena, outbox.sender(rail), self.header, to, SMALLEST_DATAGRAM);
         let (echo, held_us) = liveness.echo(now);
         let hello = Hello {
-            sequence: self.sequence,
+            sequence,
             interval_us: (self.tempo.hello_interval() / 1_000) as u32,
             hears: liveness.hears(),
             going,
@@ -333,9 +364,11 @@ impl Prober {
             grant_kbps: self.grants.kbps(rail),
             udp_super_frames: self.accepts_udp_super_frames,
             paced_beacons: true,
+            counts: Some(self.peers[peer as usize].losses[rail.index()].incoming),
+            follows_probe,
+            lacks_lease: self.lacks_lease,
         };
         let head = Head::EMPTY.with(&self.header.encode()).with(&hello.encode());
-        let to = self.entries[peer as usize].addresses.on(rail);
         if let Some(head) = self.keyring.sign_greeting(to, head) {
             outbox
                 .sender(rail)
@@ -364,4 +397,16 @@ impl Prober {
             Change::Down(cause) => Event::PathDown { peer, rail, cause },
         });
     }
+}
+
+/// Returns false if no buffer is free.
+fn send_probe(arena: &mut Arena, sender: &mut dyn RailSender, header: Header, to: IpAddr, size: u32) -> bool {
+    let Some(slot) = arena.take() else { return false };
+    let padding = Piece::new(slot, 0..size as usize - HEADER_LENGTH);
+    // The buffer still holds an earlier frame.
+    arena.bytes_mut(slot)[padding.range()].fill(0);
+    let head = Head::EMPTY.with(&Header { kind: Kind::Probe, ..header }.encode());
+    sender.post_control(arena, Outgoing { to, limit: size, class: 0, head, body: Some(padding) });
+    arena.release(slot);
+    true
 }

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use twinrail_datapath_sys::{Epoll, Readiness};
 use twinrail_proto::domain::Rail;
 use twinrail_proto::rail::{
-    HEADER_LENGTH, HELLO_LENGTH, Header, Incarnation, Message, RecordHeader, next_record, parse,
+    HEADER_LENGTH, Header, Incarnation, Message, RecordHeader, SHORTEST_HELLO, next_record, parse,
 };
 
 use crate::Cause;
@@ -29,6 +29,8 @@ use crate::rail::{Incoming, Nanos, RailReceiver};
 const OTHER_CLUSTER_EVERY: Nanos = 10_000_000_000;
 /// Where there are many each is told sooner or later.
 const STRANGERS_EVERY: Nanos = 50_000_000;
+/// After this number of full batches in a row, the socket may have overflowed.
+const OVERLOAD_BATCHES: u32 = 4;
 
 pub(crate) struct RailSide {
     pub arena: Arena,
@@ -48,6 +50,8 @@ pub(crate) struct RailSide {
     director_told: Option<Nanos>,
     /// A receive of this turn may have left something behind.
     more: bool,
+    /// For each rail, the number of such receives in a row.
+    backlogs: [u32; 2],
 }
 
 /// The records of one message from a peer, which hold their slot.
@@ -82,6 +86,7 @@ impl RailSide {
             stranger_told: None,
             director_told: None,
             more: false,
+            backlogs: [0; 2],
         }
     }
 
@@ -113,6 +118,11 @@ impl RailSide {
         let mut incoming = std::mem::take(&mut self.incoming);
         let report = self.receivers[rail.index()].receive(&mut self.arena, now, &mut incoming);
         self.more |= report.more;
+        let backlog = &mut self.backlogs[rail.index()];
+        *backlog = if report.more { backlog.saturating_add(1) } else { 0 };
+        if *backlog >= OVERLOAD_BATCHES || report.no_buffer > 0 {
+            self.prober.on_overload(now);
+        }
         self.tally.drops.add(Cause::UnknownPeer, report.strangers);
         self.tally.drops.add(Cause::BadFragment, report.bad_fragments);
         self.tally.drops.add(Cause::Incomplete, report.incomplete);
@@ -202,6 +212,7 @@ impl RailSide {
     }
 
     pub fn set_forwarding(&mut self, forwards: bool) {
+        self.prober.lacks_lease = !forwards;
         self.prober.forwards = self.prober.forwards.and(Some(forwards));
     }
 
@@ -258,7 +269,7 @@ impl RailSide {
             return Ok(None);
         }
         let proof = match hello {
-            Some(_) => self.keyring.open_greeting(from, bytes, HEADER_LENGTH + HELLO_LENGTH),
+            Some(_) => self.keyring.open_greeting(from, bytes, HEADER_LENGTH + SHORTEST_HELLO),
             None => self.keyring.open_records(from, bytes, matches!(parsed, Message::Authenticated(_))),
         };
         let proof = proof.map_err(refused)?;

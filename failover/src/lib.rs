@@ -31,6 +31,7 @@
 //! | [`takeover`] | what a vHBA's new home does before its first command | "Storage fence" |
 //! | [`uplinks`] | which of a director's LAN and SAN ports are usable | "Plan, commit, execute" |
 //! | [`vlan_probes`] | which director's LAN port lacks a VLAN, or drops long frames | "Plan, commit, execute" |
+//! | [`quality`] | which rail, uplink or portal is worse than its alternatives | none: it only chooses among safe paths |
 //! | [`timing`] | which timeouts a machine uses while they are being changed | "Serve under a lease" |
 //! | [`election`] | which surviving director stands for election, and when | none: it affects only speed |
 
@@ -43,6 +44,7 @@ mod health;
 pub mod lease;
 pub mod permit;
 pub mod placement;
+pub mod quality;
 pub mod recovery;
 pub mod release;
 pub mod spares;

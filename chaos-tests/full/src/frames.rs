@@ -253,6 +253,7 @@ impl FramePath for Frames {
             last_heard_ns: path.liveness.last_heard(),
             round_trip_ns: path.liveness.round_trip(),
             low_mtu: None,
+            quality: None,
             goodbye: false,
             refused_ns: None,
         };
@@ -265,6 +266,7 @@ impl FramePath for Frames {
             last_heard_ns: it.last,
             round_trip_ns: None,
             low_mtu: None,
+            quality: None,
             goodbye: false,
             refused_ns: None,
         };

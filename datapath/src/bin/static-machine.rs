@@ -159,7 +159,19 @@ fn obey(machine: &Machine, table: &mut Table, lease: &AtomicBool, line: &str) ->
             let further_macs = !more.is_empty();
             table.used.insert(
                 id,
-                ServerAdapter { id, epoch, mac, further_macs, mtu, name, home, successors, vm: None, paused: false },
+                ServerAdapter {
+                    id,
+                    epoch,
+                    mac,
+                    further_macs,
+                    mtu,
+                    name,
+                    home,
+                    successors,
+                    avoided: Vec::new(),
+                    vm: None,
+                    paused: false,
+                },
             );
         }
         ["qos", "off"] => table.qos = None,

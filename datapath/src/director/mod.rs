@@ -56,6 +56,7 @@ pub use port_watch::PortCondition;
 pub use stepped::SteppedDirector;
 pub use table::{Carry, DirectorAdapter, DirectorTable, LanPort};
 
+use crate::PeerPaths;
 use crate::config::{DirectorConfig, Role};
 use crate::counters::Counters;
 use crate::driver::{Threads, watch};
@@ -196,6 +197,10 @@ impl DirectorDatapath {
 
     pub fn paths(&self) -> Vec<PathState> {
         self.publisher.exchange.current().peers.states()
+    }
+
+    pub fn peer_paths(&self) -> Vec<PeerPaths> {
+        self.publisher.exchange.current().peers.peer_paths()
     }
 
     /// The LAN ports that are open. It may wait for the kernel's network configuration lock.

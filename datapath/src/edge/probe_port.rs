@@ -1,6 +1,6 @@
 //! The socket on which a director sends and receives VLAN probes.
 //!
-//! A probe is a broadcast in the form of an announcement, so neither datapath forwards it to vNICs. The socket is
+//! A probe has the form of an announcement, so neither datapath forwards it to vNICs. The socket is
 //! separate from those of the datapaths, so a director that drops frames under load still receives its probes.
 
 use std::io;
@@ -52,11 +52,15 @@ impl ProbePort {
 
     /// A probe that the port refuses is lost, as a vNIC's frame would be.
     pub fn send(&self, probe: ProbeFrame) {
-        _ = self.socket.send(&probe.encode(self.mac));
+        self.send_to(BROADCAST, probe);
     }
 
-    /// All probes that arrived since the last call. `None` if this machine may have dropped some of them.
-    pub fn receive(&mut self) -> Option<Vec<ProbeFrame>> {
+    pub fn send_to(&self, destination: MacBytes, probe: ProbeFrame) {
+        _ = self.socket.send(&probe.encode(destination, self.mac));
+    }
+
+    /// All probes that arrived since the last call, with their sources. `None` if this machine may have dropped some.
+    pub fn receive(&mut self) -> Option<Vec<(MacBytes, ProbeFrame)>> {
         let mut probes = Vec::new();
         let mut buffer = [0; FIELDS_OFFSET + FIELDS_LENGTH];
         for _ in 0..MAX_BACKLOG {
@@ -68,18 +72,20 @@ impl ProbePort {
             let received = self.queue.message(0);
             let vlan = received.tag.map_or(0, |tag| VlanTag(tag.control).vlan());
             let probe = ProbeFrame::decode(&buffer[..received.length.min(buffer.len())]);
+            let [destination, source] = [0, 6].map(|at| std::array::from_fn(|byte| buffer[OFFLOAD_LENGTH + at + byte]));
             // A switch port with the wrong native VLAN delivers a probe on another VLAN.
-            probes.extend(probe.filter(|probe| probe.vlan == vlan));
+            let is_meant = |probe: &ProbeFrame| probe.vlan == vlan && [BROADCAST, self.mac].contains(&destination);
+            probes.extend(probe.filter(is_meant).map(|probe| (source, probe)));
         }
         None
     }
 }
 
 impl ProbeFrame {
-    fn encode(self, source: MacBytes) -> Vec<u8> {
+    fn encode(self, destination: MacBytes, source: MacBytes) -> Vec<u8> {
         let tag = if self.vlan == 0 { 0 } else { self.vlan | TAG_PRIORITY };
         let tag_length = if self.vlan == 0 { 0 } else { TAG_LENGTH };
-        let mut frame = port_probe(BROADCAST, source, tag, VLAN_PROBE).bytes()[..FIELDS_OFFSET + tag_length].to_vec();
+        let mut frame = port_probe(destination, source, tag, VLAN_PROBE).bytes()[..FIELDS_OFFSET + tag_length].to_vec();
         frame.extend(self.token.to_be_bytes());
         frame.extend(self.sequence.to_be_bytes());
         frame.extend(self.vlan.to_be_bytes());
@@ -112,7 +118,7 @@ mod tests {
         let type_offset = OFFLOAD_LENGTH + 12;
         for (vlan, tag) in [(0, &[][..]), (20, &[0x81, 0, 0xc0, 20])] {
             let probe = ProbeFrame { token: u64::MAX - 1, sequence: 7, vlan, size: 1500 };
-            let mut frame = probe.encode([2, 0, 0, 0, 0, 1]);
+            let mut frame = probe.encode(BROADCAST, [2, 0, 0, 0, 0, 1]);
             assert_eq!(frame.drain(type_offset..type_offset + tag.len()).as_slice(), tag);
             assert_eq!(frame.len(), OFFLOAD_LENGTH + 1514);
             assert_eq!(announced_by(&frame[type_offset..]), Some(VLAN_PROBE));

@@ -29,6 +29,7 @@ pub(crate) struct Adapter {
     /// The director that carries it.
     pub home: Option<u32>,
     pub successors: Vec<u32>,
+    pub avoided: Vec<u32>,
     pub paused: bool,
     pub further_macs: bool,
     pub spec: DeviceSpec,

@@ -4,7 +4,7 @@
 //! |---|---|
 //! | up, beacons pass both ways | a rail of the tunnel |
 //! | up, beacons passed lately, but three in a row are missing | silent |
-//! | up, and there is no tunnel that works | a way through user space |
+//! | up, and there is no tunnel that works | a way through user space, if the director has a lease |
 //! | down, or avoided for its low MTU | silent |
 //!
 //! A silent director keeps its last way: frames that are sent there in vain cost nothing, and this server's own pause
@@ -13,7 +13,7 @@
 use std::time::Duration;
 
 use crate::kernel::LATELY;
-use crate::peer::TunnelState;
+use crate::peer::{TunnelState, prefer};
 use crate::rail::Nanos;
 
 /// A path is suspected when this number of beacons in a row is missing.
@@ -25,6 +25,8 @@ const FIRST_BEACON_WITHIN: Nanos = 20;
 
 /// A suspicion counts when a later look confirms it. After a pause of this machine the beacons that waited come first.
 const CONFIRM_AFTER: Nanos = 1_000_000;
+
+const GIVE_UP_AFTER: Nanos = 3_000_000_000;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Way {
@@ -38,6 +40,9 @@ pub(super) enum Way {
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Signs {
     pub up: bool,
+    /// Its grade is no worse than the other path's.
+    pub is_best: bool,
+    pub lacks_lease: bool,
     pub tunnel: TunnelState,
     /// When the last beacon came; 0: never.
     pub beacon: Nanos,
@@ -50,6 +55,7 @@ pub(super) struct Hearing {
     pub way: Way,
     /// Since when it was heard without a break.
     since: Option<Nanos>,
+    silent_since: Option<Nanos>,
     suspected: [Option<Nanos>; 2],
     /// A path to it has been up.
     met: bool,
@@ -62,7 +68,15 @@ impl Hearing {
     /// `trusted_until`: in the future if an earlier agent's programs are carrying. This one goes on as they did.
     pub fn new(trusted_until: Nanos, now: Nanos) -> Self {
         let way = if now < trusted_until { Way::Steered(3) } else { Way::Fixed };
-        Self { way, since: None, met: false, suspected: [Some(0); 2], trusted_until, next_look: None }
+        Self {
+            way,
+            since: None,
+            silent_since: None,
+            met: false,
+            suspected: [Some(0); 2],
+            trusted_until,
+            next_look: None,
+        }
     }
 
     pub fn look(&mut self, paths: [Signs; 2], now: Nanos) {
@@ -79,8 +93,9 @@ impl Hearing {
             if path.up && if proven { beats } else { trusted } {
                 rails |= 1 << rail;
             }
-            user_space |= path.up && !proven;
+            user_space |= path.up && !proven && !path.lacks_lease;
         }
+        let rails = prefer(rails, u8::from(paths[0].is_best) | u8::from(paths[1].is_best) << 1);
         let way = if rails != 0 { Some(Way::Steered(rails)) } else { user_space.then_some(Way::Fixed) };
         self.met |= paths.iter().any(|it| it.up);
         let way = way.or((!self.met && now < self.trusted_until).then_some(self.way));
@@ -100,6 +115,12 @@ impl Hearing {
     fn set(&mut self, way: Option<Way>, now: Nanos) {
         self.way = way.unwrap_or(self.way);
         self.since = way.map(|_| self.since.unwrap_or(now));
+        self.silent_since = way.is_none().then(|| self.silent_since.unwrap_or(now));
+    }
+
+    /// Whether it has been silent for so long that a cluster with a quorum would have replaced it.
+    pub fn is_given_up(&self, now: Nanos) -> bool {
+        self.silent_since.is_some_and(|since| now >= since + GIVE_UP_AFTER)
     }
 
     /// None: it is silent.
@@ -132,7 +153,14 @@ mod tests {
     const START: Nanos = 5_000 * MS;
 
     fn path(beacon_ms: u64) -> Signs {
-        Signs { up: true, tunnel: TunnelState::Hears, beacon: START + beacon_ms * MS, interval: 3 * MS }
+        Signs {
+            up: true,
+            is_best: true,
+            lacks_lease: false,
+            tunnel: TunnelState::Hears,
+            beacon: START + beacon_ms * MS,
+            interval: 3 * MS,
+        }
     }
 
     /// The way after a look, if the director is heard.
@@ -151,6 +179,23 @@ mod tests {
         assert_eq!(look(hearing, [path(0), path(9)], 18), Some(Way::Steered(2)));
         assert_eq!(look(hearing, [path(0), path(9)], 19), None);
         assert_eq!((hearing.way, hearing.next_look()), (Way::Steered(2), None));
+    }
+
+    #[test]
+    fn a_worse_rail_takes_over_as_fast_as_an_equal_one() {
+        let worse = |ms| Signs { is_best: false, ..path(ms) };
+        let hearing = &mut Hearing::new(0, START);
+        assert_eq!(look(hearing, [path(0), worse(0)], 1), Some(Way::Steered(1)));
+        look(hearing, [path(0), worse(9)], 9);
+        assert_eq!(look(hearing, [path(0), worse(9)], 10), Some(Way::Steered(2)));
+    }
+
+    #[test]
+    fn a_director_that_starts_without_a_quorum_stays_silent() {
+        let restarted = [Signs { lacks_lease: true, ..path(0) }; 2];
+        let hearing = &mut Hearing::new(0, START);
+        assert_eq!(look(hearing, restarted, 2_000), None);
+        assert_eq!([4_999, 5_000].map(|ms| hearing.is_given_up(START + ms * MS)), [false, true]);
     }
 
     #[test]

@@ -44,6 +44,7 @@ pub use carried::Carried;
 pub use stepped::SteppedServer;
 pub use table::{ServerAdapter, ServerTable};
 
+use crate::PeerPaths;
 use crate::config::{Role, ServerConfig};
 use crate::counters::Counters;
 use crate::driver::{Threads, watch};
@@ -128,6 +129,10 @@ impl ServerDatapath {
 
     pub fn paths(&self) -> Vec<PathState> {
         self.publisher.exchange.current().peers.states()
+    }
+
+    pub fn peer_paths(&self) -> Vec<PeerPaths> {
+        self.publisher.exchange.current().peers.peer_paths()
     }
 
     /// The class of a vNIC or vHBA in the last published table.

@@ -15,8 +15,7 @@ use crate::edge::{Device, DeviceSpec, Devices};
 use crate::error::Problem;
 use crate::exchange::Exchange;
 use crate::parts::Shared;
-use crate::peer::TUNNEL_HEADER;
-use crate::peer::{Machine, PeerTable};
+use crate::peer::{Machine, PeerTable, TUNNEL_HEADER};
 use crate::qos::{Classes, QosTable, Shaper};
 
 pub(super) struct Publisher {
@@ -119,9 +118,10 @@ impl Publisher {
         adapter: ServerAdapter,
         problems: &mut Vec<Problem>,
     ) -> Adapter {
-        let ServerAdapter { id, epoch, mac, further_macs, mtu, name, home, successors, paused, vm } = adapter;
+        let ServerAdapter { id, epoch, mac, further_macs, mtu, name, home, successors, avoided, paused, vm } = adapter;
         let director = |name: &Name| peers.index_of(&Machine::Director(name.clone()));
         let successors = successors.iter().filter(|it| Some(*it) != home.as_ref()).filter_map(director).collect();
+        let avoided = avoided.iter().filter_map(director).collect();
         let home = home.and_then(|home| {
             let known = director(&home);
             if known.is_none() {
@@ -144,7 +144,20 @@ impl Publisher {
         });
         let cell = known.and_then(|it| it.cell.clone()).or_else(|| self.shared.cells.take());
         let tally = known.map(|it| Arc::clone(&it.tally)).unwrap_or_default();
-        Adapter { id, epoch, home, successors, paused, further_macs, spec, device, tally, cell, has_label: false }
+        Adapter {
+            id,
+            epoch,
+            home,
+            successors,
+            avoided,
+            paused,
+            further_macs,
+            spec,
+            device,
+            tally,
+            cell,
+            has_label: false,
+        }
     }
 
     /// Puts a table in force without the devices that must go; the last use of them ends here, and with it they.

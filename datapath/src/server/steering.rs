@@ -122,8 +122,8 @@ impl Steering {
         if ways || fell_silent || !self.at_rest {
             courses = table.adapters().iter().fold(false, |any, it| any | self.steer(table, it, now));
             let is_heard = |director| self.hearings.get(&director).is_none_or(|it| it.heard_for(now).is_some());
-            self.at_rest =
-                self.courses.values().all(|it| it.chosen == it.home && it.before.is_none() && is_heard(it.home));
+            self.at_rest = table.adapters().iter().all(|adapter| adapter.avoided.is_empty())
+                && self.courses.values().all(|it| it.chosen == it.home && it.before.is_none() && is_heard(it.home));
         }
         self.next_look = self.plan_look(now);
         Changes { ways: ways || courses, courses }
@@ -171,6 +171,8 @@ impl Steering {
                 let path = &peer.paths[rail.index()];
                 Signs {
                     up: peer.usable_rails() & 1 << rail.index() != 0,
+                    is_best: peer.best_rails() & 1 << rail.index() != 0,
+                    lacks_lease: path.lacks_lease.load(Relaxed),
                     tunnel: path.tunnel(),
                     beacon: cell.heard_any(rail),
                     interval: beacon_interval_of(path),
@@ -248,19 +250,23 @@ impl Steering {
         }
     }
 
-    /// A director with a fixed way does not stand by. Such a home is not left: it would not announce the vNIC's return.
+    /// A director with a fixed way does not stand by. Such a home would not announce the vNIC's return, so it is left
+    /// only if no commit replaces it.
     fn choose(&self, table: &Forwarding, adapter: &Adapter, course: &Course, now: Nanos) -> u32 {
         let is_steered = |director| self.way(adapter, director) != Way::Fixed;
+        let is_given_up = self.hearings.get(&course.home).is_some_and(|home| home.is_given_up(now));
         // The successors of a vNIC that is paused are those of its next epoch.
-        if adapter.paused || course.chosen == course.home && !is_steered(course.home) {
+        if adapter.paused || course.chosen == course.home && !is_steered(course.home) && !is_given_up {
             return course.chosen;
         }
         let candidates = || adapter.candidates().map(|it| slot(table, it));
         let mut heard_for: [Option<Duration>; MAX_DIRECTORS] = [None; MAX_DIRECTORS];
         let mut count = 0;
         let offered = |&director: &u32| director == course.home || is_steered(director);
+        let heard = |director| self.hearings.get(&director).and_then(|hearing| hearing.heard_for(now));
+        let is_avoided = |director| adapter.avoided.iter().any(|&avoided| slot(table, avoided) == director);
         for (heard_for, director) in heard_for.iter_mut().zip(candidates().filter(offered)) {
-            *heard_for = self.hearings.get(&director).and_then(|it| it.heard_for(now));
+            *heard_for = heard(director).filter(|_| !is_avoided(director));
             count += 1;
         }
         let current = candidates().filter(offered).position(|it| it == course.chosen).unwrap_or(count);
@@ -280,7 +286,7 @@ fn digest_of_hellos(table: &Forwarding) -> u64 {
 }
 
 fn beacon_interval_of(path: &PathCell) -> Nanos {
-    path.beacon_interval.load(Relaxed).max(SHORTEST_BEACON_INTERVAL)
+    path.beacon_interval.load(Relaxed).max(SHORTEST_BEACON_INTERVAL) * path.patience_factor()
 }
 
 fn slot(table: &Forwarding, director: u32) -> u32 {

@@ -30,6 +30,8 @@ pub struct ServerAdapter {
     pub home: Option<Name>,
     /// The directors that the server may switch to ahead of a commit, best first.
     pub successors: Vec<Name>,
+    /// Those of these directors that count as silent, because another one has a better uplink.
+    pub avoided: Vec<Name>,
     /// Its frames wait in the device's queue: its home has stopped, and the next one has not begun. For milliseconds only,
     /// unless it has no home.
     pub paused: bool,

@@ -27,6 +27,7 @@ mod event;
 mod fc_service;
 mod hole;
 pub mod htb;
+mod icmp;
 mod interface;
 mod kexec;
 mod link;
@@ -65,6 +66,7 @@ pub use ethtool::{link_speed, switch_offloads_off};
 pub use event::EventFd;
 pub use fc_service::ask_fc_service;
 pub use hole::punch_hole;
+pub use icmp::connect_icmp;
 pub use interface::{
     InterfaceFlags, device_of_address, interface_flags, interface_index, interface_name, interfaces, mtu_of_address,
     mtu_of_device,
@@ -84,7 +86,7 @@ pub use scsi_generic::{ScsiCompletion, ScsiGeneric};
 pub use shared_memory::SharedMemory;
 pub use socket::{mark_control, mark_control_stream, set_priority, unlimit_send_buffer};
 pub use tap::{Tap, create_infiniband_tun};
-pub use tcp::{begin_connection, discard_on_close, set_backlog, tune_tcp};
+pub use tcp::{begin_connection, discard_on_close, listen_on_rail, tune_tcp};
 pub use thread::{run_at_normal_priority, set_batching, set_nice, set_realtime};
 pub use timer::TimerFd;
 pub use udp::{Refusal, UdpSocket};

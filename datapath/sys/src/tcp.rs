@@ -9,6 +9,8 @@ use crate::socket;
 
 /// The connection fails when sent data stays unacknowledged for this time.
 const USER_TIMEOUT_MS: u32 = 3000;
+/// A connection that stays silent is accepted after this time.
+const DEFER_ACCEPT_S: i32 = 1;
 
 /// Starts a non-blocking connect, optionally from a given local address. Once the stream is writable, the first read or
 /// write reports whether the connection succeeded.
@@ -29,9 +31,18 @@ pub fn discard_on_close(stream: &TcpStream) -> io::Result<()> {
     Ok(sockopt::set_socket_linger(stream, Some(Duration::ZERO))?)
 }
 
-/// Changes the length of the accept queue, up to `net.core.somaxconn`.
-pub fn set_backlog(listener: &TcpListener, connections: i32) -> io::Result<()> {
-    Ok(listen(listener, connections)?)
+/// Opens a non-blocking listener on a rail address, which need not exist yet. Clients must speak first: the kernel alone
+/// answers a connection that ends without data, as a port probe does. `backlog` is limited by `net.core.somaxconn`.
+pub fn listen_on_rail(address: SocketAddr, backlog: i32) -> io::Result<TcpListener> {
+    let family = if address.is_ipv6() { AddressFamily::INET6 } else { AddressFamily::INET };
+    let fd = socket::open(family, SocketType::STREAM, None)?;
+    sockopt::set_socket_reuseaddr(&fd, true)?;
+    // IP_FREEBIND is also read for IPv6 sockets.
+    sockopt::set_ip_freebind(&fd, true)?;
+    socket::set_option(&fd, libc::SOL_TCP, libc::TCP_DEFER_ACCEPT, DEFER_ACCEPT_S)?;
+    bind(&fd, &address)?;
+    listen(&fd, backlog)?;
+    Ok(fd.into())
 }
 
 /// Sends small messages without delay, and detects a dead peer within seconds, even on an idle connection.
@@ -82,6 +93,18 @@ mod tests {
             let end = receiver.read_to_end(&mut received);
             assert_eq!((end.is_err(), received.len() < sent), (discards, discards));
         }
+    }
+
+    #[test]
+    fn a_rail_listener_does_not_see_probes() {
+        let listener = listen_on_rail("127.0.0.1:0".parse().unwrap(), 8).unwrap();
+        let probe = TcpStream::connect(listener.local_addr().unwrap()).unwrap();
+        discard_on_close(&probe).unwrap();
+        drop(probe);
+        let mut client = TcpStream::connect(listener.local_addr().unwrap()).unwrap();
+        client.write_all(b"x").unwrap();
+        listener.set_nonblocking(false).unwrap();
+        assert_eq!(listener.accept().unwrap().1, client.local_addr().unwrap());
     }
 
     #[test]

@@ -1,11 +1,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use twinrail_proto::domain::{AdapterId, Name, Revision};
+use twinrail_proto::domain::{AdapterId, Grade, Name, Revision};
 
 use super::{Consent, Request};
 use crate::Moment;
 use crate::agent::{Assignment, Phase, Route};
+use crate::quality::CONFIRM_AFTER;
 
 /// How long a vHBA's director must have been unable to serve before the server leaves it. Each move costs a LUN reset.
 pub const LEAVE_AFTER: Duration = Duration::from_millis(300);
@@ -31,6 +32,9 @@ const PROBE_WITHIN: Duration = Duration::from_millis(5);
 /// A server leaves a director without waiting for [`LEAVE_AFTER`] if that director's machine is *off* by three signs: the
 /// server has no path to it, its kernel accepts no connection, and a successor has not heard it either and
 /// [offers](Request::offers) to stand in. A stalled process or one broken path therefore resets no LUN.
+///
+/// No commit can replace a director whose uplink fails, so each request also has the director's [grades](Request::grades).
+/// A vHBA leaves for a director whose grade has been better for [`CONFIRM_AFTER`].
 #[derive(Clone, Debug, Default, Hash)]
 pub struct Consents {
     /// The active profiles of the last accepted assignment.
@@ -45,6 +49,8 @@ struct Vhba {
     route: Route,
     successors: Vec<Name>,
     stand_in: Option<Name>,
+    /// Since when another candidate has had a better grade than the vHBA's director.
+    worse_since: Option<Moment>,
 }
 
 #[derive(Clone, Debug, Default, Hash)]
@@ -56,6 +62,8 @@ struct Director {
     has_quorum_lease: Option<bool>,
     /// The profiles of the last consent that it got.
     profiles: BTreeSet<Name>,
+    /// From its last request.
+    grades: BTreeMap<AdapterId, Grade>,
     /// Until this time, its last request shows that it can serve.
     asks_until: Moment,
     /// Since when it can serve without a break.
@@ -76,6 +84,11 @@ enum Probe {
 impl Director {
     fn can_serve(&self, now: Moment) -> bool {
         !self.is_unreachable && (self.has_quorum_lease == Some(true) || now < self.asks_until)
+    }
+
+    /// `None` unless it is requesting server leases.
+    fn grade(&self, adapter: AdapterId, now: Moment) -> Option<Grade> {
+        (now < self.asks_until).then(|| self.grades.get(&adapter).copied().unwrap_or_default())
     }
 
     fn has_served_for(&self, time: Duration, now: Moment) -> bool {
@@ -111,6 +124,7 @@ impl Consents {
                     profile: profile.profile.clone(),
                     route: adapter.route.clone(),
                     successors: adapter.successors.clone(),
+                    worse_since: stand_in.as_ref().and_then(|known| known.worse_since),
                     stand_in: stand_in.and_then(|known| known.stand_in),
                 };
                 self.vhbas.insert(adapter.adapter, vhba);
@@ -167,6 +181,7 @@ impl Consents {
         director.resume(now);
         (director.is_unreachable, director.asks_until) = (false, now + lease);
         director.profiles = profiles.keys().cloned().collect();
+        director.grades.clone_from(&request.grades);
         self.tick(now);
         let mut consent = Consent { asked_at: request.asked_at, profiles, vhbas: Default::default() };
         for (adapter, vhba) in self.vhbas.iter_mut().filter(|(_, vhba)| consent.profiles.contains_key(&vhba.profile)) {
@@ -178,7 +193,12 @@ impl Consents {
                     .is_none_or(|it| if is_offered { it.seems_off(now) } else { it.has_failed_for(LEAVE_AFTER, now) })
             };
             let is_home = vhba.route.home.as_ref() == Some(from);
-            if vhba.director().is_some_and(has_failed) && (is_home || vhba.successors.contains(from)) {
+            let is_better = vhba.worse_since.is_some_and(|since| now >= since + CONFIRM_AFTER);
+            if (is_better || vhba.director().is_some_and(has_failed))
+                && vhba.candidates().any(|candidate| candidate == from)
+                && !is_outranked(&self.directors, from, *adapter, vhba.candidates(), now)
+            {
+                vhba.worse_since = None;
                 vhba.stand_in = (!is_home).then(|| from.clone());
             }
             if vhba.director() == Some(from) {
@@ -190,12 +210,22 @@ impl Consents {
 
     /// Returns vHBAs to the homes that can serve again. Call it regularly, because a stand-in may stop asking.
     pub fn tick(&mut self, now: Moment) {
-        for vhba in self.vhbas.values_mut() {
+        for (adapter, vhba) in &mut self.vhbas {
             let home = vhba.route.home.as_ref().and_then(|home| self.directors.get(home));
-            if home.is_some_and(|home| home.has_served_for(RETURN_AFTER, now)) {
+            let is_good = |home: &Director| home.grade(*adapter, now).unwrap_or_default() == Grade::Good;
+            if home.is_some_and(|home| home.has_served_for(RETURN_AFTER, now) && is_good(home)) {
                 vhba.stand_in = None;
             }
+            let is_worse = |director| is_outranked(&self.directors, director, *adapter, vhba.candidates(), now);
+            vhba.worse_since = vhba.director().is_some_and(is_worse).then(|| vhba.worse_since.unwrap_or(now));
         }
+    }
+
+    /// Those of a vNIC's candidates that have a fault, and a worse grade than another.
+    pub fn avoided(&self, adapter: AdapterId, candidates: &[&Name], now: Moment) -> Vec<Name> {
+        let is_worse =
+            |director: &&Name| is_outranked(&self.directors, director, adapter, candidates.iter().copied(), now);
+        candidates.iter().copied().filter(is_worse).cloned().collect()
     }
 
     /// The successor that gets the vHBA's commands instead of the home of this route.
@@ -208,7 +238,22 @@ impl Consents {
     }
 }
 
+fn is_outranked<'a>(
+    directors: &BTreeMap<Name, Director>,
+    director: &Name,
+    adapter: AdapterId,
+    candidates: impl Iterator<Item = &'a Name>,
+    now: Moment,
+) -> bool {
+    let grade = |name: &Name| directors.get(name)?.grade(adapter, now);
+    grade(director).is_some_and(|own| own.is_fault() && candidates.filter_map(grade).any(|other| other < own))
+}
+
 impl Vhba {
+    fn candidates(&self) -> impl Iterator<Item = &Name> {
+        self.route.home.iter().chain(&self.successors)
+    }
+
     fn director(&self) -> Option<&Name> {
         self.stand_in.as_ref().or(self.route.home.as_ref())
     }

@@ -35,14 +35,14 @@ mod tests;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use twinrail_proto::domain::{AdapterId, Name, Revision};
+use twinrail_proto::domain::{AdapterId, Grade, Name, Revision};
 
 use crate::Moment;
 pub use consents::{Consents, LEAVE_AFTER, RETURN_AFTER};
 pub use holder::{Boot, GraceHolder};
 
 /// A director's request for server leases.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Request {
     /// On the director's clock. The leases count from this time.
     pub asked_at: Moment,
@@ -51,6 +51,8 @@ pub struct Request {
     /// The vHBAs whose home the director finds [silent](crate::detector::Detector::silent). It offers to stand in
     /// without waiting for the commit.
     pub offers: BTreeSet<AdapterId>,
+    /// The adapters whose traffic the director passes badly or not at all.
+    pub grades: BTreeMap<AdapterId, Grade>,
 }
 
 /// A server's answer.

@@ -1,4 +1,4 @@
-use twinrail_proto::domain::Epoch;
+use twinrail_proto::domain::{Epoch, Grade};
 
 use super::*;
 use crate::agent::{AssignedAdapter, AssignedProfile, Assignment, Phase, Route};
@@ -73,7 +73,8 @@ fn consents() -> Consents {
 
 /// Whether the director gets the profile and the vHBA.
 fn ask(consents: &mut Consents, director: &str, revision: u64, now: u64) -> (bool, bool) {
-    let request = Request { asked_at: at(7), profiles: [(name("db"), Revision(revision))].into(), offers: [].into() };
+    let request =
+        Request { asked_at: at(7), profiles: [(name("db"), Revision(revision))].into(), ..Request::default() };
     let consent = consents.on_request(&name(director), &request, LEASE, at(now));
     assert_eq!(consent.asked_at, at(7));
     (!consent.profiles.is_empty(), consent.vhbas.contains(&VHBA))
@@ -123,7 +124,12 @@ fn a_vhba_stays_at_a_home_that_asks_and_leaves_one_that_stops_asking() {
 
 /// Whether the vHBA goes to d2 when that offers to stand in.
 fn offer(consents: &mut Consents, now: u64) -> bool {
-    let request = Request { asked_at: at(7), profiles: [(name("db"), Revision(5))].into(), offers: [VHBA].into() };
+    let request = Request {
+        asked_at: at(7),
+        profiles: [(name("db"), Revision(5))].into(),
+        offers: [VHBA].into(),
+        ..Request::default()
+    };
     consents.on_request(&name("d2"), &request, LEASE, at(now)).vhbas.contains(&VHBA)
 }
 
@@ -176,4 +182,31 @@ fn a_director_lacks_a_lease_only_if_it_says_so_and_does_not_ask() {
     assert!(lacks_lease(&consents, 1_000));
     ask(&mut consents, "d2", 5, 2_000);
     assert!(!lacks_lease(&consents, 3_000) && lacks_lease(&consents, 4_000));
+}
+
+#[test]
+fn without_a_quorum_adapters_follow_the_better_uplink() {
+    use Grade::{Blocked, Good, Poor, Recovering};
+    let mut consents = consents();
+    let directors = [&name("d1"), &name("d2")];
+    let mut now = 0;
+    // The directors' grades, their duration in seconds, and whether a vNIC and a vHBA have left the home by then.
+    for (grades, seconds, expected) in [
+        ([Blocked, Good], 3, (true, false)),
+        ([Blocked, Blocked], 9, (false, false)),
+        ([Blocked, Poor], 6, (true, true)),
+        ([Recovering, Good], 9, (false, true)),
+        ([Good, Good], 1, (false, false)),
+    ] {
+        for _ in 0..seconds {
+            now += 1_000;
+            for (director, grade) in directors.into_iter().zip(grades) {
+                let profiles = [(name("db"), Revision(5))].into();
+                let request = Request { profiles, grades: [(VHBA, grade)].into(), ..Request::default() };
+                consents.on_request(director, &request, LEASE, at(now));
+            }
+        }
+        let is_avoided = consents.avoided(VHBA, &directors, at(now)) == [name("d1")];
+        assert_eq!((is_avoided, consents.stand_ins().count() == 1), expected, "{grades:?}");
+    }
 }

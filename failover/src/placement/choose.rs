@@ -85,7 +85,9 @@ pub(super) fn promote_successors(table: &LoadTable, pieces: &[Piece], plan: &mut
         let mut unplanned = piece.adapter.home.successors.clone();
         let list = planned.get_mut(&piece.adapter.id).map_or(&mut unplanned, |it| &mut it.successors);
         let mut places = list.iter().enumerate().filter_map(|(rank, it)| Some((rank, table.place_of(it)?)));
-        if let Some((rank, place)) = places.find(|&(_, it)| table.active.contains(it) && room.fits(piece.adapter, it)) {
+        if let Some((rank, place)) =
+            places.find(|&(_, it)| (table.active & piece.able).contains(it) && room.fits(piece.adapter, it))
+        {
             room.reserve(piece.adapter, place);
             list[..=rank].rotate_right(1);
         }
@@ -204,7 +206,7 @@ pub(super) fn succession(table: &mut LoadTable, piece: &Piece) -> Vec<Name> {
 }
 
 /// The committed successor order, without directors that are no longer eligible. `None` if a new order is needed,
-/// because a candidate is missing or a spare precedes an active director.
+/// because a candidate is missing or the order contradicts [`rank`].
 ///
 /// Keeping the order matters: if it depended on the current load, creating one adapter would rewrite the lists of
 /// thousands.
@@ -217,17 +219,17 @@ pub(super) fn kept(table: &LoadTable, piece: &Piece) -> Option<Vec<Name>> {
         }
     }
     let complete = order.len() == wanted.len();
-    let spares_last = order.is_sorted_by_key(|&it| !table.active.contains(it));
-    (complete && spares_last).then(|| names(table, &order))
+    let is_ranked = order.is_sorted_by_key(|&it| rank(table, piece, it));
+    (complete && is_ranked).then(|| names(table, &order))
 }
 
-/// Orders successors so that a home's adapters fail over evenly. The sort keys are: active before spare, fewest
+/// Orders successors so that a home's adapters fail over evenly. The sort keys are: the [`rank`], fewest
 /// adapters of this server, first successor for the fewest of this home's adapters, lowest load, name.
 pub(super) fn fresh(table: &mut LoadTable, piece: &Piece) -> Vec<Name> {
     let mut order: Vec<Place> = candidates(piece).iter().collect();
     if let Some(home) = piece.home {
         order.sort_by_key(|&it| {
-            (!table.active.contains(it), table.spread(piece, it), table.first_successors(home, it), table.load(it), it)
+            (rank(table, piece, it), table.spread(piece, it), table.first_successors(home, it), table.load(it), it)
         });
         if let Some(&first) = order.first() {
             table.add_first_successor(home, first);
@@ -236,8 +238,13 @@ pub(super) fn fresh(table: &mut LoadTable, piece: &Piece) -> Vec<Name> {
     names(table, &order)
 }
 
+/// Able directors come before the others, and then active directors before spares.
+fn rank(table: &LoadTable, piece: &Piece, director: Place) -> (bool, bool) {
+    (!piece.able.contains(director), !table.active.contains(director))
+}
+
 fn candidates(piece: &Piece) -> DirectorSet {
-    piece.home.map_or(piece.able, |home| piece.able - DirectorSet::one(home))
+    piece.home.map_or(piece.listed, |home| piece.listed - DirectorSet::one(home))
 }
 
 fn names(table: &LoadTable, order: &[Place]) -> Vec<Name> {

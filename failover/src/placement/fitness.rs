@@ -19,6 +19,8 @@ pub enum Unfit {
     UplinkDown { director: Name, network: Name },
     #[error("the port of director {director} on {network} does not pass {probe}; see `twinrail problem list`")]
     ProbeFailed { director: Name, network: Name, probe: Probe },
+    #[error("director {0} passes this adapter's traffic badly, or did so recently; see `twinrail problem list`")]
+    Degraded(Name),
     #[error("server {server} has no path to director {director}")]
     OutOfReach { server: Name, director: Name },
 }
@@ -49,6 +51,9 @@ pub(super) fn may_get(director: &DirectorView, adapter: &AdapterView, reach: &Re
     }
     if let Some(&probe) = director.failed_probes.get(&adapter.id) {
         return Err(Unfit::ProbeFailed { director: director.name.clone(), network: adapter.network.1.clone(), probe });
+    }
+    if director.grades.contains_key(&adapter.id) {
+        return Err(Unfit::Degraded(director.name.clone()));
     }
     match adapter.server() {
         Some(server) if !reach.allows(server, director.name) => {

@@ -1,7 +1,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::{BitAnd, Sub};
 
-use twinrail_proto::domain::{AdapterId, DirectorRole, HomeMove, MAX_DIRECTORS, Name};
+use twinrail_proto::domain::{AdapterId, DirectorRole, Grade, HomeMove, MAX_DIRECTORS, Name};
 
 use super::fitness::may_be_home;
 use super::room::Room;
@@ -56,8 +56,10 @@ pub(super) struct Piece<'v> {
     pub candidates: DirectorSet,
     /// The spares that may become its home if its guarantee fits on no candidate.
     pub spares: DirectorSet,
-    /// The directors that may remain its home or be listed as successors. This includes suspect directors and spares.
+    /// The directors that may remain its home. This includes suspect directors and spares.
     pub able: DirectorSet,
+    /// The directors that are listed as successors. Those that are not `able` come last.
+    pub listed: DirectorSet,
     /// The director at which it is seated. `None` if it is lifted or has no home.
     pub home: Option<Place>,
 }
@@ -116,12 +118,19 @@ impl<'v> LoadTable<'v> {
         let server = self.number_of(adapter.server()?);
         let network = self.network(adapter);
         let passing = pick(&self.directors, |director| !director.failed_probes.contains_key(&adapter.id));
-        let able = self.keeping & network.working & passing & self.reached[server];
+        let usable = self.keeping & network.working & passing & self.reached[server];
         let home = adapter.home.director.as_ref().and_then(|it| self.place_of(it));
-        let ready = self.fit & able & network.reliable;
+        let grade = |director: &DirectorView| director.grades.get(&adapter.id).copied().unwrap_or_default();
+        let graded = |worst: Grade| pick(&self.directors, |director| grade(director) <= worst);
+        let ready = self.fit & usable & network.reliable;
+        let best = ready.iter().map(|place| grade(self.directors[place])).min().unwrap_or(Grade::Blocked);
+        // A director that is recovering gets no adapters, but keeps those that it has.
+        let able = usable & graded(best.max(Grade::Recovering));
+        let ready = ready & graded(best);
+        let listed = if adapter.has_grace { self.keeping & network.meant } else { usable };
         let candidates = self.with_spares_last(ready, network.meant);
         let spares = if home.is_none() || candidates.is_empty() { DirectorSet::default() } else { ready - candidates };
-        Some(Piece { adapter, server, candidates, spares, able, home })
+        Some(Piece { adapter, server, candidates, spares, able, listed, home })
     }
 
     fn number_of(&mut self, server: &'v Name) -> usize {

@@ -15,6 +15,7 @@
 //! | [`on_director_lost`], [`drain`] | a director has failed, or is drained | moves all its adapters |
 //! | [`on_uplink_lost`] | an alive director's LAN or SAN port has failed | moves its adapters on that network |
 //! | [`on_probes_failed`] | a LAN port lacks a VLAN, or drops long frames | moves the affected vNICs |
+//! | [`on_degraded`] | an uplink loses packets, or a port is blocked | moves the affected adapters to better directors |
 //! | [`on_paths_lost`] | a server lost all paths to an alive director | moves that server's adapters away from it |
 //! | [`refresh`] | anything else changed | places adapters without a usable home, and updates successors |
 //! | [`rebalance`] | the operator asks | evens out the load with the fewest moves, and empties spares |
@@ -50,7 +51,7 @@ mod view;
 
 pub use fitness::Unfit;
 pub use moves::{
-    MoveRefused, drain, keep_or_place, move_to, on_director_lost, on_paths_lost, on_probes_failed, on_uplink_lost,
-    place, rebalance, refresh,
+    MoveRefused, drain, keep_or_place, move_to, on_degraded, on_director_lost, on_paths_lost, on_probes_failed,
+    on_uplink_lost, place, rebalance, refresh,
 };
 pub use view::{AdapterView, DirectorView, NetworkKey, Plan, Reach, Reservable, View};

@@ -117,6 +117,15 @@ pub fn on_probes_failed(view: &View, director: &Name, network: NetworkKey<'_>) -
     leave(view, director, |piece| piece.adapter.network == network && is_affected(piece))
 }
 
+/// Moves the `affected` adapters of a director to directors that have a better grade for them, if there are any.
+pub fn on_degraded(view: &View, director: &Name, affected: impl Fn(&AdapterView) -> bool) -> Plan {
+    let mut table = LoadTable::new(view, &[]);
+    let Some(place) = table.place_of(director) else { return Plan::default() };
+    let mut pieces = table.carried();
+    pieces.retain(|piece| piece.home == Some(place) && !piece.able.contains(place) && affected(piece.adapter));
+    resettle(&mut table, &mut pieces)
+}
+
 /// Moves a server's adapters from a director that it cannot reach to directors that it can. Nothing moves if the server
 /// reaches no director or its paths are unknown, since no other home would be better. Nor does anything move if the
 /// path is back: a new leader may learn of a loss that has already healed.
@@ -134,9 +143,13 @@ fn leave(view: &View, director: &Name, which: impl Fn(&Piece) -> bool) -> Plan {
     table.exclude(director);
     let mut pieces = table.carried();
     pieces.retain(|it| it.adapter.home.director.as_ref() == Some(director) && which(it));
-    let stranded = settle(&mut table, &mut pieces);
-    even_out(&mut table, &mut pieces);
-    Plan { moves: moves(&mut table, &pieces), successors: Vec::new(), stranded }.sorted()
+    resettle(&mut table, &mut pieces)
+}
+
+fn resettle(table: &mut LoadTable, pieces: &mut [Piece]) -> Plan {
+    let stranded = settle(table, pieces);
+    even_out(table, pieces);
+    Plan { moves: moves(table, pieces), successors: Vec::new(), stranded }.sorted()
 }
 
 /// The moves of the pieces whose planned home differs from the committed one.

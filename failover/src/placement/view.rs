@@ -1,7 +1,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use twinrail_proto::domain::{
-    Adapter, AdapterId, AdapterKind, AdminState, DirectorRole, Home, HomeMove, Name, TrafficState,
+    Adapter, AdapterId, AdapterKind, AdminState, DirectorRole, Grade, Home, HomeMove, Name, TrafficState,
 };
 
 use crate::Health;
@@ -37,6 +37,8 @@ pub struct DirectorView<'a> {
     pub uplinks_in_doubt: BTreeSet<NetworkKey<'a>>,
     /// The vNICs whose frames the director's port does not pass, each with a probe that shows this.
     pub failed_probes: BTreeMap<AdapterId, Probe>,
+    /// The adapters whose traffic the director passes badly. They use it only if no director has a better grade.
+    pub grades: BTreeMap<AdapterId, Grade>,
     pub reservable: Reservable<'a>,
 }
 
@@ -61,6 +63,8 @@ pub struct AdapterView<'a> {
     pub traffic: TrafficState<'a>,
     /// The guaranteed bandwidth in Mb/s, or 0.
     pub guarantee: u32,
+    /// The adapter continues without a quorum, when its successors can no longer be updated.
+    pub has_grace: bool,
 }
 
 /// The directors that each server has a path to. A server without an entry is assumed to reach all directors.
@@ -76,11 +80,12 @@ impl<'a> AdapterView<'a> {
             home: adapter.home,
             traffic,
             guarantee,
+            has_grace: false,
         }
     }
 
     /// The server that is using or releasing the adapter, if any.
-    pub(super) fn server(&self) -> Option<&'a Name> {
+    pub fn server(&self) -> Option<&'a Name> {
         match self.traffic {
             TrafficState::Carry(server) | TrafficState::Hold(server) => Some(server),
             TrafficState::Idle => None,

@@ -16,6 +16,7 @@ use twinrail_common::link::{Identity, LONGEST_RETRY, Links, PathTable, broken_co
 use twinrail_common::telemetry::log_throttle::LogThrottle;
 use twinrail_datapath::Machine;
 use twinrail_proto::domain::{Name, Rail};
+use twinrail_proto::grpc::convert::write_path_quality;
 use twinrail_proto::grpc::internal::v1::agent_message::Message;
 use twinrail_proto::grpc::internal::v1::agent_service_client::AgentServiceClient;
 use twinrail_proto::grpc::internal::v1::{
@@ -205,9 +206,12 @@ fn drop_channel(attacher: &Attacher, director: &Name, rail: Rail) -> Option<toni
 
 fn path_report(path_table: &PathTable, followed: &Followed) -> AgentMessage {
     let paths = path_table.iter().filter_map(|state| match &state.peer {
-        Machine::Director(name) => {
-            Some(path_report::Path { director: name.to_string(), rail: state.rail.index() as u32, up: state.up })
-        }
+        Machine::Director(name) => Some(path_report::Path {
+            director: name.to_string(),
+            rail: state.rail.index() as u32,
+            up: state.up,
+            quality: state.quality.filter(|_| state.up).map(write_path_quality),
+        }),
         Machine::Server(_) => None,
     });
     let (followed_revision, followed_epoch) = followed.get(clock::now());

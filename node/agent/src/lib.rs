@@ -11,6 +11,7 @@
 
 mod application;
 mod attach;
+mod avoided;
 mod boot;
 mod convert;
 mod copy;

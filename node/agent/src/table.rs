@@ -6,6 +6,7 @@ use twinrail_datapath::{Peer, QosTable, ServerAdapter, ServerTable};
 use twinrail_failover::agent::Agent;
 use twinrail_proto::domain::{AdapterId, Name, RailAddresses};
 
+use super::avoided::Avoided;
 use super::convert::Device;
 
 /// `assigned`: a director has said what this server has.
@@ -13,6 +14,7 @@ pub fn server_table(
     agent: &Agent,
     directors: &BTreeMap<Name, RailAddresses>,
     devices: &BTreeMap<AdapterId, Device>,
+    avoided: &Avoided,
     qos: Option<QosTable>,
     assigned: bool,
 ) -> ServerTable {
@@ -28,6 +30,7 @@ pub fn server_table(
             name: device.name.clone(),
             home: route.home.clone(),
             successors: agent.successors(id).to_vec(),
+            avoided: avoided.by(id),
             paused: waiting.contains(&id),
             vm: device.vm,
         })

@@ -167,7 +167,7 @@ mod tests {
         let server = v1::Server {
             name: "servers/s1".into(),
             rails: Some(Default::default()),
-            paths: vec![v1::ServerPath { director: D1.into(), rail: v1::Rail::A.into(), up: true }],
+            paths: vec![v1::ServerPath { director: D1.into(), rail: v1::Rail::A.into(), up: true, quality: None }],
             ..Default::default()
         };
         let vnic = v1::Vnic {

@@ -2,16 +2,16 @@
 
 use std::collections::BTreeMap;
 
-use twinrail_failover::placement::{self, Plan};
+use twinrail_failover::placement::{self, AdapterView, Plan, View};
 use twinrail_proto::domain::{
     AdapterKind, AdminState, Director, FailoverCause, HomeMove, Name, ReceiptMove, ResourceKey, ResourceKind,
     UnixMillis,
 };
 use twinrail_raft_store::state::{Operation, State};
 
-use crate::World;
 use crate::receipt::{Loss, receipt, receipt_moves};
 use crate::world::VlanFault;
+use crate::{Impairment, World};
 
 /// The losses that may require new homes.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -68,9 +68,24 @@ impl Change {
             change
                 .or_else(|| lost_ports(state, world).into_iter().find_map(port_lost))
                 .or_else(|| world.vlan_faults.iter().find_map(probes_failed))
+                .or_else(|| Self::for_impairments(state, world, view))
                 .or_else(|| directors.filter(|it| it.admin_state == AdminState::Drained).find_map(drain))
                 .or_else(|| std::iter::from_fn(|| losses.paths.pop_first()).find_map(paths_lost))
                 .or_else(|| Self::of(state, FailoverCause::Homeless, None, placement::refresh(view)))
+        })
+    }
+
+    /// A director has one impairment for each server if its port for disks is blocked, so one plan covers them all.
+    /// The cause is that of the first adapter.
+    fn for_impairments(state: &State, world: &World, view: &View<'_>) -> Option<Self> {
+        view.directors.iter().filter(|director| !director.grades.is_empty()).find_map(|director| {
+            let plan = placement::on_degraded(view, director.name, |adapter| director.grades.contains_key(&adapter.id));
+            let moved = plan.moves.first()?.adapter;
+            let first @ AdapterView { network: (kind, network), .. } =
+                view.adapters.iter().find(|adapter| adapter.id == moved)?;
+            let grade = |impairment: &Impairment| world.impairments.get(&(director.name.clone(), impairment.clone()));
+            let worst = Impairment::affecting(*kind, network, first.server()).into_iter().max_by_key(grade)?;
+            Self::of(state, worst.cause(director.name.clone()), None, plan)
         })
     }
 

@@ -29,7 +29,10 @@ use crate::releases::{Heard, ReleaseBook};
 use crate::renewals::Renewals;
 use crate::spares::Spares;
 use crate::uplinks::Uplinks;
-use crate::{AgentEvent, Effect, Event, Job, Leadership, LostServers, Member, Now, Seen, Store, Troubles, World};
+use crate::{
+    AgentEvent, Effect, Event, Impairment, Impairments, Job, Leadership, LostServers, Member, Now, Seen, Store,
+    Troubles, World,
+};
 
 #[derive(Debug)]
 pub struct Control {
@@ -154,6 +157,11 @@ impl Control {
             Event::VlanFaults(faults) => {
                 self.uplinks.set_vlan_faults(faults, now.wall);
                 self.reconciler.wake();
+            }
+            Event::Measured(measurements) => {
+                if self.uplinks.quality.observe(&measurements, now.moment) {
+                    self.reconciler.wake();
+                }
             }
             Event::Agent { server, session, event } => self.on_agent(&server, session, event, now.moment),
             Event::Applied { revision, changes } => {
@@ -335,6 +343,7 @@ impl Control {
             reach: self.liveness.detector.reach(now),
             troubles: self.troubles().clone(),
             vlan_faults: self.uplinks.vlan_faults().to_vec(),
+            impairments: self.impairments().clone(),
         }
     }
 
@@ -390,6 +399,15 @@ impl Control {
     /// The ports that do not work, of each director.
     pub fn troubles(&self) -> &BTreeMap<Name, Troubles> {
         self.uplinks.all()
+    }
+
+    pub fn impairments(&self) -> &Impairments {
+        &self.uplinks.quality.impairments
+    }
+
+    /// The LANs and SANs that lose packets, where no director is much worse than the others.
+    pub fn unexplained_losses(&self) -> &[Impairment] {
+        &self.uplinks.quality.unexplained
     }
 
     pub fn timing(&self) -> InForce {

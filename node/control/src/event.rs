@@ -9,7 +9,7 @@ use twinrail_proto::domain::{AdapterId, Epoch, Name, Rail, ResourceKind, Revisio
 use twinrail_raft_store::state;
 
 use crate::moves::Answer;
-use crate::{Admitted, AgentEvent, LeaseGrant, LeaseRequest, Losses, Renewal, Seen};
+use crate::{Admitted, AgentEvent, LeaseGrant, LeaseRequest, Losses, Measurements, Renewal, Seen};
 
 #[derive(Debug)]
 pub enum Event<'a> {
@@ -24,6 +24,8 @@ pub enum Event<'a> {
     Ports(ResourceKind, Seen),
     /// All faults that the VLAN probes show, of any director.
     VlanFaults(Faults),
+    /// Repeated about twice a second.
+    Measured(Measurements),
     /// The number of frames or SCSI commands that this director has forwarded from the server of each adapter.
     Traffic(BTreeMap<AdapterId, u64>),
     /// A message from a server's agent. Later sessions have higher numbers.

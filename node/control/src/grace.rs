@@ -11,6 +11,7 @@ use twinrail_proto::domain::{AdapterId, Epoch, Name, Profile, Revision, SanKind,
 use twinrail_raft_store::state::{State, Versioned};
 
 use crate::Lease;
+use crate::uplinks::Uplinks;
 
 /// A lease for some adapters of one server.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -30,6 +31,7 @@ pub struct Context<'a> {
     pub enforced: Revision,
     pub lease: Duration,
     pub detector: &'a Detector,
+    pub uplinks: &'a Uplinks,
     pub now: Moment,
 }
 
@@ -117,10 +119,11 @@ impl Grace {
             let stands_in = profile.vhbas.values().any(|vhba| self.stand_ins.contains_key(&vhba.id));
             let is_wanted = is_needed || stands_in || !offers.is_empty();
             if let Some((server, _)) = self.grace_for(found, context).filter(|_| is_wanted) {
-                let empty = Request { asked_at: now, profiles: [].into(), offers: [].into() };
+                let empty = Request { asked_at: now, ..Request::default() };
                 let request = requests.entry(server.clone()).or_insert(empty);
                 request.profiles.insert(profile.name_there().clone(), found.modified);
                 request.offers.extend(offers);
+                request.grades.extend(context.uplinks.own_grades(profile, state));
                 self.asked_at = Some(now);
             }
         }

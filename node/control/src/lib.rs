@@ -9,7 +9,7 @@
 //!   Paths, Members ───────────────▶ liveness ───────────────▶ Verdicts
 //!   Agent ────────────────────────▶ agents ──────┐
 //!   Paths, Traffic ───────────────▶ spares ──────┼──────────▶ CountTraffic
-//!   Ports, VlanFaults ────────────▶ uplinks ─────┼──────────▶ Port
+//!   Ports, VlanFaults, Measured ──▶ uplinks ─────┼──────────▶ Port
 //!                                                ▼
 //!   Leadership, JobDone ──────────▶ reconciler ─────────────▶ Job: place, hand over, replace, recover, end releases
 //!                                                ▲
@@ -35,6 +35,7 @@ mod event;
 mod former_graces;
 mod grace;
 mod grants;
+mod impairments;
 mod leader;
 mod liveness;
 pub mod moves;
@@ -62,6 +63,7 @@ pub use effect::{Effect, Job};
 pub use event::{Event, Leadership, Member, Path, Peer, Store};
 pub use grace::{ServerLease, StandIns};
 pub use grants::{LeaseGrant, LeaseRequest, Refusal};
+pub use impairments::{Impairment, Impairments, Measurements};
 pub use leader::best_leader;
 pub use now::Now;
 pub use permits::{LastPermit, LastPermits, PermitGrant, needs_permit};

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use twinrail_failover::lease::LEASE;
+use twinrail_failover::quality::Loss;
 use twinrail_failover::vlan_probes::Probe;
 use twinrail_failover::{Moment, detector};
 use twinrail_proto::domain::{
@@ -316,4 +317,28 @@ fn a_vnic_avoids_the_directors_that_fail_its_probes() {
     assert_eq!(note(&change.cause), "uplink lost: director d1 to LAN prod");
     assert_eq!(change.moves[0].to, Some(name("d3")));
     assert!(change.moves[0].successors.is_empty());
+}
+
+#[test]
+fn a_vnic_leaves_a_lossy_uplink_which_remains_its_last_successor() {
+    let mut bench = Bench::new();
+    let directors = ["d1", "d2", "d3"];
+    let mut links = BTreeMap::new();
+    for (from, to) in
+        directors.into_iter().flat_map(|from| directors.map(|to| (from, to))).filter(|(from, to)| from != to)
+    {
+        let loss = if to == "d1" { Loss { permille: 200, persists: true } } else { Loss::default() };
+        links.insert((name(from), name(to)), loss);
+    }
+    let measurements = Measurements { lan_losses: [(name("prod"), links)].into(), ..Measurements::default() };
+    let [at_once, confirmed] = [0, 4_000].map(|ms| {
+        bench.after(ms);
+        bench.send(Event::Measured(measurements.clone()));
+        Change::next(&bench.state, &bench.control.world(at(bench.ms).moment), &mut Losses::default())
+    });
+    assert!(at_once.is_none());
+    let change = confirmed.unwrap();
+    assert_eq!(note(&change.cause), "uplink lost: director d1 to LAN prod");
+    assert_eq!(change.moves[0].to, Some(name("d2")));
+    assert_eq!(change.moves[0].successors, ["d3", "d1"].map(name));
 }

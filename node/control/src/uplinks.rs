@@ -6,10 +6,13 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use twinrail_failover::vlan_probes::Faults;
-use twinrail_proto::domain::{Name, ResourceKey, ResourceKind, UnixMillis, UplinkState};
+use twinrail_failover::vlan_probes::{Faults, Probe};
+use twinrail_proto::domain::{
+    AdapterId, AdapterKind, Grade, Name, Profile, ResourceKey, ResourceKind, UnixMillis, UplinkState,
+};
 use twinrail_raft_store::state::State;
 
+use crate::impairments::{self, Judge};
 use crate::ports::{Observed, Ports};
 use crate::world::VlanFault;
 use crate::{Now, Seen, Trouble, Troubles};
@@ -22,6 +25,7 @@ pub struct Uplinks {
     /// Always has an entry for this director.
     troubles: BTreeMap<Name, Troubles>,
     vlan_faults: Vec<VlanFault>,
+    pub(crate) quality: Judge,
 }
 
 impl Uplinks {
@@ -32,7 +36,14 @@ impl Uplinks {
         let keys = arrays.map(|it| ResourceKey { kind: ResourceKind::San, name: it.name.clone() });
         let in_doubt = keys.map(|it| (it, Trouble { state: UplinkState::Settling, since })).collect();
         let (lans, sans) = (Ports::new(ResourceKind::Lan), Ports::new(ResourceKind::San));
-        Self { troubles: [(own.clone(), in_doubt)].into(), own, lans, sans, vlan_faults: Vec::new() }
+        Self {
+            troubles: [(own.clone(), in_doubt)].into(),
+            own,
+            lans,
+            sans,
+            vlan_faults: Vec::new(),
+            quality: Judge::default(),
+        }
     }
 
     pub fn set_san_lost_after(&mut self, lost_after: Duration) {
@@ -59,6 +70,26 @@ impl Uplinks {
     pub fn set_vlan_faults(&mut self, faults: Faults, changed: UnixMillis) {
         let faults = faults.into_iter().map(|((lan, director), failed)| VlanFault { lan, director, failed, changed });
         self.vlan_faults = faults.collect();
+    }
+
+    /// Combines all that is wrong with this director's ports into a grade for each affected adapter of the profile.
+    pub fn own_grades(&self, profile: &Profile, state: &State) -> BTreeMap<AdapterId, Grade> {
+        let mut grades = impairments::grades(&self.quality.impairments, &self.own, profile);
+        for adapter in profile.adapters() {
+            let kind = if adapter.kind == AdapterKind::Vnic { ResourceKind::Lan } else { ResourceKind::San };
+            if let Some(trouble) = self.own().get(&ResourceKey { kind, name: adapter.network.clone() }) {
+                grades.push((adapter.id, if trouble.is_loss() { Grade::Blocked } else { Grade::Marginal }));
+            }
+        }
+        let own_id = state.directors().get(&self.own).map(|director| director.value.id);
+        for fault in self.vlan_faults.iter().filter(|fault| Some(fault.director) == own_id) {
+            let on_lan = profile.vnics.values().filter(|vnic| vnic.settings.lan == fault.lan);
+            let affected = on_lan.filter(|vnic| Probe::affecting(&fault.failed, &vnic.settings).is_some());
+            grades.extend(affected.map(|vnic| (vnic.id, Grade::Blocked)));
+        }
+        // The map keeps the last grade of each adapter.
+        grades.sort();
+        grades.into_iter().collect()
     }
 
     /// On the leader: stores another director's report. Returns whether it has changed.

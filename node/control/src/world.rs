@@ -7,10 +7,12 @@ use twinrail_failover::placement::{self, AdapterView, DirectorView, NetworkKey, 
 use twinrail_failover::uplinks::{Port, avoided};
 use twinrail_failover::vlan_probes::Probe;
 use twinrail_proto::domain::{
-    AdapterId, AdapterKind, AdminState, Director, DirectorId, DirectorRole, HomeMove, Name, Profile, ResourceKey,
-    ResourceKind, San, TrafficState, UnixMillis, UplinkState,
+    AdapterId, AdapterKind, AdminState, Director, DirectorId, DirectorRole, Grade, HomeMove, Name, Profile,
+    ResourceKey, ResourceKind, San, TrafficState, UnixMillis, UplinkState,
 };
 use twinrail_raft_store::state::{Link, State, reservable};
+
+use crate::impairments::{Impairments, grades};
 
 /// What is wrong with a port.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -46,6 +48,7 @@ pub struct World {
     pub(crate) reach: Reach,
     pub(crate) troubles: BTreeMap<Name, Troubles>,
     pub(crate) vlan_faults: Vec<VlanFault>,
+    pub(crate) impairments: Impairments,
 }
 
 impl World {
@@ -77,6 +80,7 @@ impl World {
             uplinks_down: down(&it.name),
             uplinks_in_doubt: in_trouble(&it.name, false).collect(),
             failed_probes: self.failed_probes(state, it.id),
+            grades: self.grades(state, &it.name),
             reservable: reservable_at(state, &it.name),
         });
         let directors = directors.collect();
@@ -101,6 +105,13 @@ impl World {
             affected.extend(on_lan.filter_map(|vnic| Some((vnic.id, Probe::affecting(failed, &vnic.settings)?))));
         }
         affected
+    }
+
+    fn grades(&self, state: &State, director: &Name) -> BTreeMap<AdapterId, Grade> {
+        if self.impairments.keys().all(|(impaired, _)| impaired != director) {
+            return BTreeMap::new();
+        }
+        state.profiles().values().flat_map(|profile| grades(&self.impairments, director, &profile.value)).collect()
     }
 
     /// The SANs to which the director's port is lost (if `lost`) or settling (otherwise).
@@ -155,9 +166,11 @@ fn adapters_of<'s>(
     profile: &'s Profile,
     traffic: TrafficState<'s>,
 ) -> impl Iterator<Item = AdapterView<'s>> {
-    profile
-        .adapters()
-        .map(move |it| AdapterView::new(&it, traffic, state.enforced_policy(&it).map_or(0, |it| it.min_mbps)))
+    let has_grace = !state.grace_of(profile).is_none();
+    profile.adapters().map(move |adapter| {
+        let guarantee = state.enforced_policy(&adapter).map_or(0, |policy| policy.min_mbps);
+        AdapterView { has_grace, ..AdapterView::new(&adapter, traffic, guarantee) }
+    })
 }
 
 fn reservable_at<'s>(state: &'s State, director: &Name) -> Reservable<'s> {
@@ -195,7 +208,8 @@ mod tests {
         let off = |directors: &[&str]| {
             let troubles = directors.iter().map(|it| (name(it), Troubles::from([(key.clone(), trouble)]))).collect();
             let health = ["d1", "d2"].map(|it| (name(it), Health::Alive)).into();
-            let world = World { health, reach: Reach::default(), troubles, vlan_faults: Vec::new() };
+            let world =
+                World { health, reach: Reach::default(), troubles, vlan_faults: Vec::new(), impairments: [].into() };
             world.sans_off(&state).contains(&array)
         };
         assert_eq!((off(&["d2"]), off(&["d1", "d2"])), (false, true));

@@ -18,8 +18,10 @@ use tonic::transport::server::Connected;
 use twinrail_common::clock;
 use twinrail_common::config::DirectorConfig;
 use twinrail_common::link::{Dial, Identity, Links, PathTable};
+use twinrail_common::rails::quality::RailMonitor;
 use twinrail_control::{Control, Event as ControlEvent};
 use twinrail_datapath::{DownCause, Event, Machine};
+use twinrail_failover::quality::{self, TcpPort};
 use twinrail_proto::domain::Rail;
 use twinrail_proto::grpc::internal::v1::agent_service_server::AgentServiceServer;
 use twinrail_proto::grpc::internal::v1::backup_service_server::BackupServiceServer;
@@ -45,20 +47,17 @@ use super::control::driver::drive;
 use super::control::shared::SharedControl;
 use super::core::{Core, Handles, SharedCore};
 use super::error::DirectorError;
-use super::health;
 use super::inspection::InspectionEndpoint;
 use super::monitor::{problems::watch_problems, service::MonitorEndpoint, tasks::follow_tasks};
 use super::placement::bandwidth::record_link_speeds;
 use super::placement::portals::watch_portals;
 use super::placement::ports::watch_ports;
 use super::raft::members::Members;
-use super::raft::membership;
 use super::raft::peers::Peers;
 use super::raft::peers_task::ask_for_stores;
-use super::raft::{self, Network, RaftEndpoint, RaftSettings, watch_leader};
+use super::raft::{self, Network, RaftEndpoint, RaftSettings, membership, watch_leader};
 use super::recovery::backup::BackupEndpoint;
 use super::recovery::look_around::look_around;
-use super::restart;
 use super::rolling_upgrade::follow_upgrade;
 use super::servers::agents::AgentEndpoint;
 use super::servers::claims::ClaimBook;
@@ -67,6 +66,7 @@ use super::serving::frame_path::FramePath;
 use super::serving::publish::publish;
 use super::serving::timing::store_timing;
 use super::vhba::{HomeEndpoint, Vhbas};
+use super::{health, restart};
 use crate::api;
 
 /// The keepalive interval for idle clients.
@@ -305,6 +305,8 @@ fn server() -> Server {
 /// once for all news that there are: when a director is lost, each server's paths to it go down.
 async fn pump(core: SharedCore, mut heard: mpsc::Receiver<Event>, path_table: watch::Sender<Arc<PathTable>>) {
     let mut refresh = clock::every(REFRESH_PATHS);
+    let mut grade = clock::every(quality::TICK);
+    let mut monitor = RailMonitor::new(core.config.rails.addresses(), &[TcpPort::Control]);
     loop {
         let mut paths_changed = tokio::select! {
             event = heard.recv() => match event {
@@ -312,6 +314,11 @@ async fn pump(core: SharedCore, mut heard: mpsc::Receiver<Event>, path_table: wa
                 None => return,
             },
             _ = refresh.tick() => true,
+            _ = grade.tick() => {
+                let has_changed = monitor.tick(&core.frames.peer_paths(), core.control.timing().lease(), clock::now());
+                grade.reset();
+                has_changed
+            }
         };
         while let Ok(event) = heard.try_recv() {
             paths_changed |= take(&core, event).await;

@@ -41,6 +41,7 @@ mod monitor;
 mod network;
 mod placement;
 mod problems;
+mod quality;
 mod raft;
 mod recovery;
 mod restart;

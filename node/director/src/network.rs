@@ -23,6 +23,7 @@ use twinrail_storage::commands::rdma::DataPorts;
 
 use super::core::{Core, SharedCore};
 use super::placement::vlan_probes::{deployed_vnics, probe_vlans};
+use super::quality;
 use super::vhba::lease_gates;
 
 const CHECK_EVERY: Duration = Duration::from_secs(2);
@@ -32,6 +33,7 @@ const MAX_LISTED_VLANS: usize = 16;
 pub(super) async fn watch_network(core: SharedCore, datapath: Weak<DirectorDatapath>) {
     tokio::select! {
         () = probe_vlans(core.clone()) => {}
+        () = quality::measure(&core) => {}
         () = lease_gates::follow_others(&core) => {}
         () = check_rails_and_ports(core.clone(), datapath) => {}
     }
@@ -63,7 +65,7 @@ async fn check_rails_and_ports(core: SharedCore, datapath: Weak<DirectorDatapath
         rails.extend(gate.err().flatten());
         speeds.update(newest);
         let report =
-            NetworkReport { rails, ports, rail_mbps: speeds.slower(), probes: BTreeMap::new(), has_lease_gate };
+            NetworkReport { rails, ports, rail_mbps: speeds.slower(), has_lease_gate, ..NetworkReport::default() };
         logged.log_network(report.rails.iter().chain(report.ports.values().flat_map(|it| &it.problems)));
         *core.peers.own_network.lock() = Arc::new(report);
         *core.peers.own_datapath.lock() = Some(write_datapath_kind(core.frames.datapath_kind()));

@@ -11,11 +11,11 @@ use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 use twinrail_common::config::{DirectorConfig, INTERNAL_PORT, rail_kinds, rails_config};
 use twinrail_common::link::prioritize;
-use twinrail_common::process::signals;
-use twinrail_common::process::systemd;
+use twinrail_common::process::{signals, systemd};
+use twinrail_common::rails::route_check::is_missing;
 use twinrail_common::telemetry::metrics;
 use twinrail_datapath::auth::Keyring;
-use twinrail_datapath::{DirectorDatapath, StartError};
+use twinrail_datapath::{DirectorDatapath, StartError, listen_on_rail};
 use twinrail_proto::domain::Rail;
 use twinrail_proto::rail::ClusterTag;
 use twinrail_storage::commands::rdma::DataPorts;
@@ -30,18 +30,19 @@ use super::metrics::DirectorMetrics;
 use super::network::watch_network;
 use super::raft::RaftSettings;
 use super::recovery::rejoin::{open_store, with_newest_state};
-use super::restart;
 use super::serving::publish::datapath_events;
 use super::traffic::history;
 use super::traffic::sample::{sample_adapters, sample_ports};
 use super::vhba::{Setting, Vhbas};
-use super::webhook;
+use super::{restart, webhook};
 
 /// News from the datapath's threads that wait to be taken: an announcement for each vNIC that a director gets from another one. Of more
 /// the receipt does not say when they were announced; paths are looked at as a whole.
 const DATAPATH_NEWS: usize = 1 << 16;
 /// Connections that wait for their server; further ones wait in their own tasks.
 const ACCEPTED: usize = 64;
+/// Room for the connections and port probes of all servers at once.
+const BACKLOG: i32 = 4096;
 
 /// Runs until a signal asks to stop, or a part fails.
 pub fn run(config: DirectorConfig) -> LocalBoxFuture<'static, Result<(), DirectorError>> {
@@ -72,7 +73,7 @@ async fn run_until_told(mut config: DirectorConfig) -> Result<(), DirectorError>
     let (store, stays) =
         systemd::waiting_for("other directors", with_newest_state(&config, &dial, own.id, store)).await?;
     config.follow_names(store.view.read().directors().values().map(|it| &it.value));
-    let internal = listen_internal(&config).await?;
+    let internal = listen_internal(&config)?;
     let public = listen("the API", config.listen.api, "check whether the port is in use").await?;
     let scraped = listen("metrics", config.listen.metrics, "check whether the port is in use").await?;
     let bind = |path: std::path::PathBuf| bind_socket(&path).map_err(|source| DirectorError::Socket { path, source });
@@ -159,12 +160,19 @@ async fn listen(what: &'static str, address: SocketAddr, hint: &'static str) -> 
     TcpListener::bind(address).await.map_err(|source| DirectorError::Listen { what, address, source, hint })
 }
 
-async fn listen_internal(config: &DirectorConfig) -> Result<Vec<TcpListener>, DirectorError> {
+/// One rail may lack its address, because network managers give none to a link without carrier.
+fn listen_internal(config: &DirectorConfig) -> Result<Vec<TcpListener>, DirectorError> {
+    let has_address = Rail::ALL.into_iter().any(|rail| !is_missing(config.rails.addresses().on(rail)));
     let mut listeners = Vec::new();
     for rail in Rail::ALL {
         let address = SocketAddr::new(config.rails.addresses().on(rail), INTERNAL_PORT);
         let hint = "check that this machine has the addresses in [rails], and that no other director runs on it";
-        let listener = listen("directors and agents", address, hint).await?;
+        let listener = match has_address {
+            true => listen_on_rail(address, BACKLOG).and_then(TcpListener::from_std),
+            false => Err(rustix::io::Errno::ADDRNOTAVAIL.into()),
+        };
+        let listener =
+            listener.map_err(|source| DirectorError::Listen { what: "directors and agents", address, source, hint })?;
         prioritize(listener.as_fd());
         listeners.push(listener);
     }

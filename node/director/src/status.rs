@@ -3,9 +3,12 @@
 use std::time::Duration;
 
 use twinrail_common::clock;
-use twinrail_datapath::Machine;
+use twinrail_datapath::{Machine, PathState};
 use twinrail_failover::{Health, Moment};
-use twinrail_proto::domain::{Name, Rail, ResourceKey, ResourceKind, Revision, Timing, UplinkState};
+use twinrail_proto::domain::{
+    Name, PathGrades, PathQuality, Rail, ResourceKey, ResourceKind, Revision, Timing, UplinkState,
+};
+use twinrail_proto::grpc::convert::read_path_grades;
 use twinrail_proto::grpc::v1::{Carrier, Problem, Reason, Security};
 use twinrail_raft_store::state::State;
 
@@ -85,6 +88,7 @@ pub struct PathStatus {
     pub round_trip: Option<Duration>,
     /// The largest MTU that passes, if the path drops full-size packets.
     pub reduced_mtu: Option<u32>,
+    pub quality: Option<PathQuality>,
 }
 
 impl ClusterStatus {
@@ -197,9 +201,21 @@ impl Core {
             since: if it.since_ns == 0 { Duration::ZERO } else { now.since(Moment::from_nanos(it.since_ns)) },
             round_trip: it.round_trip_ns.map(Duration::from_nanos),
             reduced_mtu: it.low_mtu.map(|it| it.passes),
+            quality: quality_of(self, it),
         });
         paths.collect()
     }
+}
+
+/// Adds the grades of the ports that a server has tested.
+pub(crate) fn quality_of(core: &Core, path: &PathState) -> Option<PathQuality> {
+    let mut quality = path.quality.filter(|_| path.up)?;
+    if let Machine::Server(server) = &path.peer
+        && let Some(reported) = core.agents.path_quality(server, &core.own, path.rail)
+    {
+        quality.grades = PathGrades { link: quality.grades.link, ..read_path_grades(&reported) };
+    }
+    Some(quality)
 }
 
 /// The resource name of a machine.

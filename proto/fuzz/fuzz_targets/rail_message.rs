@@ -19,7 +19,7 @@ fn check(bytes: &[u8]) {
     let Ok((header, message)) = parse(bytes) else { return };
     assert_eq!(header.encode()[..], bytes[..16]);
     match message {
-        Message::Hello(hello) => assert!(bytes.len() >= 16 + hello.encode().len()),
+        Message::Hello(hello) => assert!(bytes.len() >= 16 + if hello.counts.is_some() { 52 } else { 48 }),
         Message::Fragment(fragment) => {
             assert!(fragment.index < fragment.count);
             assert!(fragment.data.len() <= usize::from(fragment.piece));

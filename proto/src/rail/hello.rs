@@ -1,6 +1,9 @@
 use super::{Incarnation, ParseError, be16, be32, be64, require};
+use crate::domain::PacketCounts;
 
-pub const HELLO_LENGTH: usize = 48;
+pub const HELLO_LENGTH: usize = 52;
+/// Up to release 0.4, a hello had no counts.
+pub const SHORTEST_HELLO: usize = 48;
 
 const GOING: u16 = 1;
 const DIRECTOR: u16 = 2;
@@ -13,6 +16,9 @@ const GRANTS: u16 = 64;
 const STANDS_BY: u16 = 128;
 const FORWARDS: u16 = 256;
 const PACED_BEACONS: u16 = 512;
+const COUNTS: u16 = 1024;
+const FOLLOWS_PROBE: u16 = 2048;
+const LACKS_LEASE: u16 = 4096;
 
 /// What the sender of a hello says of the tunnel in which kernels carry frames, on this path.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -57,6 +63,12 @@ pub struct Hello {
     pub forwards: Option<bool>,
     /// A director's beacons follow its hello interval, or a server allows for that. Up to 0.3, they came every 3 ms.
     pub paced_beacons: bool,
+    /// The totals of the receiver's hellos and probes on this path. If set, `sequence` counts only this path's hellos.
+    pub counts: Option<PacketCounts>,
+    /// A probe was sent just before this hello.
+    pub follows_probe: bool,
+    /// The sender is a director that may not forward now, with either datapath.
+    pub lacks_lease: bool,
 }
 
 impl Hello {
@@ -78,6 +90,9 @@ impl Hello {
             (STANDS_BY, self.forwards.is_some()),
             (FORWARDS, self.forwards == Some(true)),
             (PACED_BEACONS, self.paced_beacons),
+            (COUNTS, self.counts.is_some()),
+            (FOLLOWS_PROBE, self.follows_probe),
+            (LACKS_LEASE, self.lacks_lease),
         ];
         let flags = flags.into_iter().filter(|it| it.1).fold(tunnel, |all, it| all | it.0);
         bytes[8..10].copy_from_slice(&flags.to_be_bytes());
@@ -88,12 +103,19 @@ impl Hello {
         bytes[32..40].copy_from_slice(&self.echo.to_be_bytes());
         bytes[40..44].copy_from_slice(&self.held_us.to_be_bytes());
         bytes[44..48].copy_from_slice(&self.receives.to_be_bytes());
+        let counts = self.counts.unwrap_or_default();
+        bytes[48..50].copy_from_slice(&counts.received.to_be_bytes());
+        bytes[50..52].copy_from_slice(&counts.lost.to_be_bytes());
         bytes
     }
 
     /// Bytes after those known here belong to a later version and are left alone.
     pub fn parse(body: &[u8]) -> Result<Self, ParseError> {
-        require("a hello", body, HELLO_LENGTH)?;
+        require("a hello", body, SHORTEST_HELLO)?;
+        let has_counts = be16(body, 8) & COUNTS != 0;
+        if has_counts {
+            require("a hello", body, HELLO_LENGTH)?;
+        }
         Ok(Self {
             grant_kbps: (be16(body, 8) & GRANTS != 0).then(|| be32(body, 0)),
             forwards: (be16(body, 8) & STANDS_BY != 0).then(|| be16(body, 8) & FORWARDS != 0),
@@ -114,6 +136,9 @@ impl Hello {
             probed: (be16(body, 8) & PROBES != 0).then(|| be16(body, 10)),
             udp_super_frames: be16(body, 8) & UDP_SUPER_FRAMES != 0,
             paced_beacons: be16(body, 8) & PACED_BEACONS != 0,
+            counts: has_counts.then(|| PacketCounts { received: be16(body, 48), lost: be16(body, 50) }),
+            follows_probe: be16(body, 8) & FOLLOWS_PROBE != 0,
+            lacks_lease: be16(body, 8) & LACKS_LEASE != 0,
         })
     }
 }

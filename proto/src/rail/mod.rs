@@ -4,6 +4,7 @@
 //!   message   header, then by kind:
 //!   header    | magic 2 | version 1 | kind 1 | cluster tag 4 | incarnation of the sender 8 |
 //!   hello     | grant 4 | sequence 4 | flags 2 | probed 2 | interval µs 4 | hears 8 | sent 8 | echo 8 | held µs 4 | receives 4 |
+//!             | packets received 2 | packets lost 2 |
 //!   frames    record, record, … to the end of the message
 //!   auth      | counter 8 | tag 16 | record, record, …          a hello or connect has a trailer instead
 //!   record    | epoch 8 | adapter 4 | flags 1 | length 3 | virtio_net_hdr 10 | Ethernet frame |   ("ready": no body)
@@ -38,7 +39,7 @@ pub use ethernet::{ETHERNET_HEADER_LENGTH, EthernetHeader, MacBytes, TAG_LENGTH,
 pub use fragment::{FRAGMENT_HEADER_LENGTH, Fragment, MAX_FRAGMENTS};
 pub use frames::{Choice, MAX_BODY, RECORD_HEADER_LENGTH, Record, RecordHeader, next_record};
 pub use header::{ClusterTag, HEADER_LENGTH, Header, Incarnation, Kind, MAGIC, VERSION};
-pub use hello::{HELLO_LENGTH, Hello, Tunnel};
+pub use hello::{HELLO_LENGTH, Hello, SHORTEST_HELLO, Tunnel};
 pub use offload::{OFFLOAD_LENGTH, OffloadHeader, Segmentation};
 
 /// The largest message: a header, an authentication tag and one record of a frame as large as segmentation offload

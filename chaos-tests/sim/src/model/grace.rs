@@ -161,8 +161,11 @@ impl GraceModel {
     }
 
     fn request_server_lease(state: &mut State) {
-        let request =
-            Request { asked_at: state.now, profiles: BTreeMap::from([(profile().clone(), ACTIVE)]), offers: [].into() };
+        let request = Request {
+            asked_at: state.now,
+            profiles: BTreeMap::from([(profile().clone(), ACTIVE)]),
+            ..Request::default()
+        };
         // What the server remembers of a request concerns only vHBAs.
         let consent = state.server.consents.clone().on_request(director(0), &request, LEASE, state.now);
         state.director.consent = consent.profiles.contains_key(profile()).then_some(consent.asked_at);

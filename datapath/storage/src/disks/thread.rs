@@ -2,8 +2,7 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
-use twinrail_datapath::Nanos;
-use twinrail_datapath::Priority;
+use twinrail_datapath::{Nanos, Priority};
 use twinrail_datapath_sys::{Epoll, Events, awake_ns};
 
 use super::clients::Clients;

@@ -230,6 +230,7 @@ pub fn used(id: u32, epoch: u64, home: Option<usize>) -> ServerAdapter {
     let name = Name::new(format!("eth{id}")).unwrap();
     let (id, epoch, mac, mtu) = (AdapterId(id), Epoch(epoch), mac(id), Mtu::DEFAULT);
     ServerAdapter {
+        avoided: Vec::new(),
         id,
         epoch,
         mac,

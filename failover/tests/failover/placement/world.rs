@@ -92,6 +92,7 @@ impl World {
             uplinks_down: it.uplinks_down.iter().map(lan).collect(),
             uplinks_in_doubt: BTreeSet::new(),
             failed_probes: Default::default(),
+            grades: Default::default(),
             reservable: Reservable {
                 rail: it.rail,
                 ports: it.uplinks.iter().filter_map(|lan| Some((lan, ("eno1", it.port?)))).collect(),
@@ -198,6 +199,7 @@ impl Adapter {
             id: self.id,
             network: lan(&self.network),
             needs_uplink: true,
+            has_grace: false,
             home: &self.home,
             traffic,
             guarantee: self.guarantee,

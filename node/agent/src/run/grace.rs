@@ -7,6 +7,7 @@ use twinrail_datapath::begin_connection;
 use twinrail_failover::Moment;
 use twinrail_failover::grace::{Consent, Consents, Request};
 use twinrail_proto::domain::{AdapterId, Name, Rail, Revision};
+use twinrail_proto::grpc::convert::read_grade;
 use twinrail_proto::grpc::internal::v1::agent_message::Message;
 use twinrail_proto::grpc::internal::v1::{AgentMessage, ServerLeaseGrant, ServerLeaseRequest};
 use twinrail_proto::rail::command::COMMAND_PORT;
@@ -65,12 +66,14 @@ fn stand_ins(consents: &Consents) -> BTreeMap<AdapterId, Name> {
     consents.stand_ins().map(|(adapter, director)| (adapter, director.clone())).collect()
 }
 
-fn read_request(ServerLeaseRequest { asked_at, profiles, offers }: ServerLeaseRequest) -> Request {
+fn read_request(ServerLeaseRequest { asked_at, profiles, offers, grades }: ServerLeaseRequest) -> Request {
     let profile = |(name, revision)| Some((Name::new(name).ok()?, Revision(revision)));
+    let grade = |(adapter, grade): (u32, i32)| Some((AdapterId(adapter), read_grade(grade.try_into().ok()?)));
     Request {
         asked_at: Moment::from_nanos(asked_at),
         profiles: profiles.into_iter().filter_map(profile).collect(),
         offers: offers.into_iter().map(AdapterId).collect(),
+        grades: grades.into_iter().filter_map(grade).collect(),
     }
 }
 

@@ -15,8 +15,8 @@ use tokio::task::JoinSet;
 use twinrail_common::clock;
 use twinrail_common::config::{DatapathSetting, ServerConfig, VmUser, rail_kinds, rails_config};
 use twinrail_common::link::{Identity, Links, PathTable};
-use twinrail_common::process::systemd;
-use twinrail_common::process::version;
+use twinrail_common::process::{systemd, version};
+use twinrail_common::rails::quality::RailMonitor;
 use twinrail_common::rails::route_check;
 use twinrail_common::rails::speed::RailSpeeds;
 use twinrail_common::telemetry::error_text;
@@ -26,30 +26,30 @@ use twinrail_datapath::{Event, QosTable, ServerConfig as DatapathConfig, ServerD
 use twinrail_failover::agent::{Agent, Assignment, Effect, Refusal};
 use twinrail_failover::ahead;
 use twinrail_failover::grace::Consents;
+use twinrail_failover::quality::{self, TcpPort};
 use twinrail_proto::domain::{AdapterId, DirectorId, Name, Rail, RailAddresses, Revision};
 use twinrail_proto::grpc::internal::v1::{AgentMessage, AttachRequest, DirectorMessage};
 use twinrail_proto::grpc::v1::Problem;
 
 use super::application::{Applications, shutdown};
 use super::attach::{Attacher, LeaseRequest, stay_attached};
+use super::avoided::Avoided;
 use super::boot::boot;
 use super::convert::{self, Device};
 use super::copy::CopyMark;
 use super::datapaths::Datapaths;
 use super::device_daemon::{DeviceDaemon, Launch};
-use super::diskless;
 use super::error::AgentError;
 use super::inspector::Inspector;
 use super::keeper::{Durable, Keeper};
 use super::keys::Keys;
 use super::memory::{self, Learnt};
-use super::nics;
 use super::state_dir::{LINGERS, StateError, lock, machine_id};
-use super::status;
 use super::table::server_table;
 use super::timing::{AgentTiming, SHORTEST_REFRESH};
 use super::vhba::{Assigned, Common};
 use super::vms::{self, Arrivals};
+use super::{diskless, nics, status};
 
 /// Assignments that wait to be decided upon; directors wait when the agent is slow.
 const HEARD: usize = 64;
@@ -61,6 +61,7 @@ const MAX_RELEASED: usize = 256;
 struct Runner {
     agent: Agent,
     consents: Consents,
+    avoided: Avoided,
     /// The connections that test whether an unreachable director's machine is on.
     probes: BTreeMap<Name, Vec<std::net::TcpStream>>,
     keeper: Keeper,
@@ -148,6 +149,8 @@ async fn run_until_told(
     let mut refresh = clock::every(SHORTEST_REFRESH);
     let mut watch_guests = clock::every(vms::WATCH_EVERY);
     let mut look_at_ways = clock::every(route_check::CHECK_INTERVAL);
+    let mut grade_paths = clock::every(quality::TICK);
+    let mut rail_monitor = RailMonitor::new(config.rails.addresses(), &[TcpPort::Control, TcpPort::Disks]);
     let applications = runner.applications.shared.clone();
     let mut stopped = Box::pin(shutdown::wait(applications.clone()));
     let mut watchdog = systemd::Watchdog::from_environment();
@@ -163,6 +166,17 @@ async fn run_until_told(
             _ = watch_guests.tick(), if runner.arrivals.is_watching() => {
                 watch_guests.reset();
                 runner.look_for_guests();
+                continue;
+            }
+            _ = grade_paths.tick() => {
+                if rail_monitor.tick(&runner.datapath.peer_paths(), runner.timing.lease(), clock::now()) {
+                    runner.look_at_paths();
+                    runner.follow_vhbas();
+                }
+                if runner.avoided.update(&runner.agent, &runner.consents) {
+                    runner.publish();
+                }
+                grade_paths.reset();
                 continue;
             }
             Some(written) = durable.recv() => runner.wrote(written),
@@ -280,6 +294,7 @@ impl Runner {
         Ok(Self {
             agent,
             consents: Consents::default(),
+            avoided: Avoided::default(),
             probes: BTreeMap::new(),
             keeper,
             keys,
@@ -460,8 +475,14 @@ impl Runner {
 
     /// Gives the datapath the table that fits what is known now.
     fn publish(&mut self) {
-        let table =
-            server_table(&self.agent, &self.directors, &self.devices, self.qos.clone(), self.assigned_vhbas.is_some());
+        let table = server_table(
+            &self.agent,
+            &self.directors,
+            &self.devices,
+            &self.avoided,
+            self.qos.clone(),
+            self.assigned_vhbas.is_some(),
+        );
         let mut devices: BTreeMap<_, _> = table.adapters.iter().map(|it| (it.id, None)).collect();
         self.keys.set_directors(&self.directors);
         let report = self.datapath.publish(table);

@@ -1,4 +1,4 @@
-//! The agent's reaction to paths that go up or down.
+//! The agent's reaction to paths that go up or down, or change their grade.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -11,7 +11,7 @@ use twinrail_proto::grpc::convert::write_grace;
 use twinrail_proto::grpc::v1;
 
 use super::drain::{homes, moved};
-use super::{grace, problem, rotate_ca, server, spares, upgrade};
+use super::{grace, path_quality, problem, rotate_ca, server, spares, upgrade};
 use crate::failure::Failure;
 use crate::output::{Readable, table};
 use crate::session::{Session, act, list_all, send};
@@ -233,7 +233,7 @@ impl ClusterCommand {
 fn path_state(path: &v1::Path) -> String {
     match (path.up, path.reduced_mtu) {
         (false, _) => "DOWN".to_owned(),
-        (true, 0) => "up".to_owned(),
+        (true, 0) => path_quality::state(path.quality.as_ref()),
         (true, mtu) => format!("LOW MTU ({mtu})"),
     }
 }
@@ -407,12 +407,21 @@ impl Readable for v1::Cluster {
 }
 
 impl Readable for v1::Path {
-    const HEADINGS: &'static [&'static str] = &["DIRECTOR", "PEER", "RAIL", "STATE", "FOR", "ROUND TRIP"];
+    const HEADINGS: &'static [&'static str] =
+        &["DIRECTOR", "PEER", "RAIL", "STATE", "FOR", "ROUND TRIP", "LOSS IN / OUT"];
 
     fn row(&self, _now: SystemTime) -> Vec<String> {
         let unchanged = span(self.unchanged_for.as_ref()).map_or_else(|| NOTHING.to_owned(), rough);
         let state = path_state(self);
-        vec![short(&self.director), self.peer.clone(), rail(self), state, unchanged, millis(self.round_trip.as_ref())]
+        vec![
+            short(&self.director),
+            self.peer.clone(),
+            rail(self),
+            state,
+            unchanged,
+            millis(self.round_trip.as_ref()),
+            path_quality::loss(self.quality.as_ref()),
+        ]
     }
 }
 

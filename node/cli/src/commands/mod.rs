@@ -18,6 +18,7 @@ mod history;
 mod libvirt;
 mod live_move;
 mod network;
+mod path_quality;
 mod pool;
 mod problem;
 mod profile;

@@ -13,8 +13,8 @@ use super::description::{DescriptionOption, description_fact};
 use super::diskless::DisklessCommand;
 use super::evacuate::Evacuate;
 use super::grace::confirmation_fact;
-use super::stamp_facts;
 use super::verbs::{self, Content, ResourceCommands, Update, Verb};
+use super::{path_quality, stamp_facts};
 use crate::Precondition;
 use crate::bandwidth::{Speed, rail_facts};
 use crate::failure::Failure;
@@ -265,7 +265,10 @@ impl Readable for v1::Server {
 
     fn parts(&self, _now: SystemTime) -> Vec<(&'static str, Table)> {
         let row = |both: &[v1::ServerPath]| {
-            let on = |rail| if both.iter().any(|it| it.rail() == rail && it.up) { "up" } else { "DOWN" }.to_owned();
+            let on = |rail| match both.iter().find(|path| path.rail() == rail && path.up) {
+                Some(path) => path_quality::state(path.quality.as_ref()),
+                None => "DOWN".to_owned(),
+            };
             vec![short(&both[0].director), on(v1::Rail::A), on(v1::Rail::B)]
         };
         let rows = self.paths.chunk_by(|one, other| one.director == other.director).map(row);

@@ -83,6 +83,8 @@ struct Inner {
 struct Peer {
     rails: RailAddresses,
     channels: [Option<Channel>; 2],
+    /// The rail of the last call that timed out. The other is tried first, unless its grade is worse.
+    timed_out: Option<Rail>,
 }
 
 impl Links {
@@ -97,11 +99,11 @@ impl Links {
         let mut old = std::mem::take(&mut *peers);
         for (name, rails) in directors {
             let kept = old.remove(&name).filter(|peer| peer.rails == rails);
-            peers.insert(name, kept.unwrap_or(Peer { rails, channels: [None, None] }));
+            peers.insert(name, kept.unwrap_or(Peer { rails, channels: [None, None], timed_out: None }));
         }
     }
 
-    /// Calls a director on the first rail whose path is up; when the path goes down under the call, or the connection
+    /// Calls a director on the best rail whose path is up; when the path is lost under the call, or the connection
     /// fails, once more on the other. So `call` must be safe to repeat.
     pub async fn call<T, F, Fut>(&self, peer: &Name, timeout: Duration, call: F) -> Result<T, LinkError>
     where
@@ -109,7 +111,7 @@ impl Links {
         Fut: Future<Output = Result<T, Status>>,
     {
         let machine = Machine::Director(peer.clone());
-        let rails = self.inner.paths.borrow().rails_up(&machine, self.inner.preferred);
+        let rails = self.rails_to(peer);
         let mut failure = LinkError::NoPath(peer.clone());
         for rail in rails {
             let channel = self.channel(peer, rail)?;
@@ -130,7 +132,10 @@ impl Links {
                     self.tell_if_unwelcome(peer, &status);
                     return Err(LinkError::Refused { peer: peer.clone(), status: Box::new(status) });
                 }
-                Err(_) => return Err(LinkError::Timeout { peer: peer.clone(), after: timeout }),
+                Err(_) => {
+                    self.inner.peers.lock().entry(peer.clone()).and_modify(|peer| peer.timed_out = Some(rail));
+                    return Err(LinkError::Timeout { peer: peer.clone(), after: timeout });
+                }
             }
         }
         Err(failure)
@@ -169,9 +174,7 @@ impl Links {
 
     /// The rail to use for a long-lived stream, with its channel: one whose path is up, or else `untried`.
     pub fn stream_channel(&self, peer: &Name, untried: Rail) -> Result<(Rail, Channel), LinkError> {
-        let machine = Machine::Director(peer.clone());
-        let rails = self.inner.paths.borrow().rails_up(&machine, self.inner.preferred);
-        let rail = rails.first().copied().unwrap_or(untried);
+        let rail = self.rails_to(peer).first().copied().unwrap_or(untried);
         Ok((rail, self.channel(peer, rail)?))
     }
 
@@ -187,6 +190,15 @@ impl Links {
 
     pub fn paths(&self) -> &PathWatch {
         &self.inner.paths
+    }
+
+    fn rails_to(&self, peer: &Name) -> Vec<Rail> {
+        let preferred = match self.inner.peers.lock().get(peer).and_then(|peer| peer.timed_out) {
+            Some(Rail::A) => Rail::B,
+            Some(Rail::B) => Rail::A,
+            None => self.inner.preferred,
+        };
+        self.inner.paths.borrow().rails_up(&Machine::Director(peer.clone()), preferred)
     }
 
     fn channel(&self, name: &Name, rail: Rail) -> Result<Channel, LinkError> {
@@ -237,6 +249,7 @@ mod tests {
             low_mtu: None,
             goodbye: false,
             refused_ns: None,
+            quality: None,
         };
         path_table.send_replace(Arc::new(PathTable::new(vec![path])));
         tokio::time::timeout(Duration::from_secs(60), again).await.expect("it is there");

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use tokio::sync::watch;
 use twinrail_datapath::{LowMtu, Machine, PathState};
 use twinrail_failover::Moment;
-use twinrail_proto::domain::Rail;
+use twinrail_proto::domain::{Grade, PathGrades, Rail};
 use twinrail_proto::grpc::v1::{Problem, Reason};
 
 use crate::status::reason::problem;
@@ -35,24 +35,34 @@ impl PathTable {
         (heard > 0).then(|| Moment::from_nanos(heard))
     }
 
-    /// The rails on which the peer is reached, `preferred` first.
+    /// The rails on which the peer is reached. The better one for control traffic is first, or else `preferred`.
     pub fn rails_up(&self, peer: &Machine, preferred: Rail) -> Vec<Rail> {
         let other = match preferred {
             Rail::A => Rail::B,
             Rail::B => Rail::A,
         };
-        [preferred, other].into_iter().filter(|&rail| self.up(peer, rail)).collect()
+        let mut rails: Vec<Rail> = [preferred, other].into_iter().filter(|&rail| self.up(peer, rail)).collect();
+        rails.sort_by_key(|&rail| self.paths.get(&(peer.clone(), rail)).map(|path| grades(path).for_control()));
+        rails
     }
 
     pub fn alive(&self, peer: &Machine) -> bool {
         Rail::ALL.into_iter().any(|rail| self.up(peer, rail))
     }
 
-    /// Whether the path drops full-size packets while the other path to this peer passes them.
+    /// Whether the other path to this peer is better for disks. They stall on a path that drops full-size packets.
     pub fn is_avoided(&self, peer: &Machine, rail: Rail) -> bool {
+        self.has_better(
+            peer,
+            rail,
+            |path| if path.low_mtu.is_some() { Grade::Blocked } else { grades(path).for_disks() },
+        )
+    }
+
+    fn has_better(&self, peer: &Machine, rail: Rail, grade: fn(&PathState) -> Grade) -> bool {
         let path = |rail| self.paths.get(&(peer.clone(), rail));
-        path(rail).is_some_and(|it| it.low_mtu.is_some())
-            && Rail::ALL.into_iter().filter_map(path).any(|it| it.up && it.low_mtu.is_none())
+        let own = path(rail).map(grade).unwrap_or_default();
+        Rail::ALL.into_iter().filter_map(path).any(|other| other.up && grade(other) < own)
     }
 
     /// One problem for each rail on which paths drop full-size packets.
@@ -80,16 +90,26 @@ impl PathTable {
     }
 }
 
-/// Returns when the path was up and went down. A path that is not up yet is waited for: a server's first call to a director
-/// goes out before that director knows whose hellos to answer.
-pub async fn path_ended(mut watch: PathWatch, peer: Machine, rail: Rail) {
-    let _ = watch.wait_for(|path_table| path_table.up(&peer, rail)).await;
-    path_lost(watch, peer, rail).await;
+fn grades(path: &PathState) -> PathGrades {
+    path.quality.unwrap_or_default().grades
 }
 
-/// Returns once the path is down. Never returns if path monitoring has stopped.
+/// Like [`path_lost`], but a path that is not up yet is waited for: a server's first call to a director goes
+/// out before that director knows whose hellos to answer.
+pub async fn path_ended(mut watch: PathWatch, peer: Machine, rail: Rail) {
+    let _ = watch.wait_for(|path_table| path_table.up(&peer, rail)).await;
+    if watch.borrow().rails_up(&peer, rail).first() == Some(&rail) {
+        path_lost(watch, peer, rail).await;
+    }
+}
+
+/// Returns once the path is down, or has become worse for control traffic than the other. Never returns if path
+/// monitoring has stopped.
 pub async fn path_lost(mut watch: PathWatch, peer: Machine, rail: Rail) {
-    if watch.wait_for(|path_table| !path_table.up(&peer, rail)).await.is_err() {
+    let is_worse = |table: &PathTable| table.has_better(&peer, rail, |path| grades(path).for_control());
+    // A call uses the worse path if the better one has failed it.
+    let is_fallback = is_worse(&watch.borrow());
+    if watch.wait_for(|table| !table.up(&peer, rail) || !is_fallback && is_worse(table)).await.is_err() {
         std::future::pending::<()>().await;
     }
 }

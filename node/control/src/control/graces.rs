@@ -71,7 +71,10 @@ impl Control {
 
     fn grace_with_context<'a>(&'a mut self, state: &'a State, now: Moment) -> (&'a mut Grace, Context<'a>) {
         let (enforced, lease) = (self.enforcement.enforced(), self.timing.own(now).lease());
-        (&mut self.grace, Context { state, enforced, lease, detector: &self.liveness.detector, now })
+        (
+            &mut self.grace,
+            Context { state, enforced, lease, detector: &self.liveness.detector, uplinks: &self.uplinks, now },
+        )
     }
 
     pub(super) fn settle_graces(&mut self, state: &State, now: Moment) -> Option<Job> {

@@ -2,7 +2,8 @@
 
 use twinrail_proto::domain::{ResourceKind, Revision, UplinkState};
 use twinrail_proto::grpc::convert::{
-    duration, reference, resource_name, write_admin_state, write_director_role, write_grace, write_rail, write_timing,
+    duration, reference, resource_name, write_admin_state, write_director_role, write_grace, write_path_quality,
+    write_rail, write_timing,
 };
 use twinrail_proto::grpc::v1;
 use twinrail_raft_store::state::{State, Vocabulary};
@@ -129,7 +130,7 @@ fn write_uplink(uplink: &UplinkStatus) -> v1::Uplink {
 }
 
 pub fn write_path(own: &str, path: &PathStatus) -> v1::Path {
-    let PathStatus { peer, rail, up, since, round_trip, reduced_mtu } = path;
+    let PathStatus { peer, rail, up, since, round_trip, reduced_mtu, quality } = path;
     v1::Path {
         director: own.to_owned(),
         peer: peer.clone(),
@@ -138,5 +139,6 @@ pub fn write_path(own: &str, path: &PathStatus) -> v1::Path {
         unchanged_for: Some(duration(*since)),
         round_trip: round_trip.map(duration),
         reduced_mtu: reduced_mtu.unwrap_or(0),
+        quality: quality.map(write_path_quality),
     }
 }

@@ -149,6 +149,7 @@ fn write_cut_off(CutOff { server, paths, heard }: &CutOff) -> CutOffServer {
         director: director.to_string(),
         rail: rail.index() as u32,
         up: *up,
+        quality: None,
     };
     let paths = PathReport { paths: paths.iter().map(path).collect(), ..PathReport::default() };
     CutOffServer { server: server.to_string(), paths: Some(paths), heard: *heard }

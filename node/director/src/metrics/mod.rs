@@ -1,6 +1,7 @@
 //! A director's Prometheus metrics: its own, those of its datapath, and those of its vHBAs.
 
 mod cluster;
+mod quality;
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -55,6 +56,8 @@ impl Collector for DirectorMetrics {
         spares(&self.core, &mut families)?;
         security(&self.core, &mut families)?;
         datapath(&self.core, &mut families)?;
+        quality::rails(&self.core, &mut families)?;
+        quality::uplinks(&self.core, &mut families)?;
         adapter_rates(&self.core, &mut families)?;
         port_rates(&self.core, &mut families)?;
         vhbas(&self.core, &mut families)

@@ -6,7 +6,9 @@ use std::time::Duration;
 use twinrail_common::clock;
 use twinrail_control::fleet;
 use twinrail_failover::spares::is_protected;
-use twinrail_proto::domain::{BindingPhase, Name, Profile, ResourceKey, ResourceKind, Severity, UplinkState, Vnic};
+use twinrail_proto::domain::{
+    BindingPhase, Name, PathGrades, Profile, Rail, ResourceKey, ResourceKind, Severity, UplinkState, Vnic,
+};
 use twinrail_proto::grpc::convert::{resource_name, write_move_problem};
 use twinrail_proto::grpc::v1::{Reason, Security};
 use twinrail_raft_store::state::State;
@@ -35,18 +37,25 @@ pub fn observe(cluster: &Cluster, answers: BTreeMap<Name, Answer>) -> Observed {
         open_access: status.directors.iter().filter_map(open_access).min(),
         cluster: expiring_ca(core).into_iter().chain(unfinished_ca_rotation(core)).collect(),
         homeless: homeless(cluster),
+        impairments: core.control.read(|control| control.impairments().clone()),
+        unexplained_losses: core.control.read(|control| control.unexplained_losses().to_vec()),
+        lossy_portals: lossy_portals(core, &status),
         ..Observed::default()
     };
     for director in &status.directors {
         observed.directors.insert(director.name.clone(), director_view(core, director, observed.no_quorum.is_none()));
     }
-    for (name, Answer { servers, sessions, graces, problems, .. }) in answers {
+    for (name, Answer { servers, sessions, graces, problems, grades, .. }) in answers {
+        observed.graded_paths.extend(graded_paths(ResourceKind::Director, &name, &grades));
         for (profile, left) in graces {
             observed.graces.entry(profile).or_default().insert(name.clone(), left);
         }
         observed.servers.extend(servers);
         observed.sessions.extend(sessions);
         observed.directors.entry(name).and_modify(|director| director.problems.extend(problems));
+    }
+    for (server, report) in &observed.servers {
+        observed.graded_paths.extend(graded_paths(ResourceKind::Server, server, &report.grades));
     }
     observed.paths = paths(&status, &observed);
     let state = core.state.read();
@@ -155,6 +164,32 @@ fn paths(status: &ClusterStatus, observed: &Observed) -> Vec<Path> {
         }
     }
     paths
+}
+
+fn graded_paths(kind: ResourceKind, name: &Name, grades: &[(Name, Rail, PathGrades)]) -> Vec<(Path, PathGrades)> {
+    let graded = |(director, rail, grades)| {
+        let machine = ResourceKey { kind, name: name.clone() };
+        let director = ResourceKey { kind: ResourceKind::Director, name: director };
+        (Path { machine, director, rail, up: true }, grades)
+    };
+    grades.iter().cloned().map(graded).collect()
+}
+
+fn lossy_portals(core: &Core, status: &ClusterStatus) -> BTreeMap<(String, String), Vec<Name>> {
+    let mut found: BTreeMap<_, Vec<Name>> = BTreeMap::new();
+    for DirectorStatus { name, .. } in status.directors.iter().filter(|director| director.alive) {
+        let sans = if *name == core.own {
+            core.peers.own_san_probes.lock().clone()
+        } else {
+            core.network_of(name).sans.clone()
+        };
+        for (san, probes) in sans {
+            for portal in probes.lossy_portals {
+                found.entry((san.clone(), portal)).or_default().push(name.clone());
+            }
+        }
+    }
+    found
 }
 
 fn lan_faults(core: &Core, state: &State, status: &ClusterStatus) -> Vec<LanFault> {

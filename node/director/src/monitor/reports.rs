@@ -5,7 +5,9 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use serde::{Deserialize, Serialize};
-use twinrail_proto::domain::{AdapterId, ClusterProblem, Name, Profile, Vhba};
+use twinrail_datapath::Machine;
+use twinrail_proto::domain::{AdapterId, ClusterProblem, Name, PathGrades, Profile, Rail, Vhba};
+use twinrail_proto::grpc::convert::read_path_grades;
 use twinrail_proto::grpc::internal::v1::monitor_service_client::MonitorServiceClient;
 use twinrail_proto::grpc::v1::{ApplicationState, ApplicationStatus, Reason, StepState};
 use twinrail_raft_store::state::{State, Versioned};
@@ -44,6 +46,8 @@ pub struct Answer {
     pub graces: BTreeMap<Name, Duration>,
     /// Problems of the director that its peers do not learn otherwise.
     pub problems: Vec<Cause>,
+    /// Of its paths to other directors.
+    pub grades: Vec<(Name, Rail, PathGrades)>,
     /// The version of the list that the director has now.
     pub version: u64,
     /// The loss of the quorum in the director's own list, if the leader has just sent its list.
@@ -83,11 +87,18 @@ pub fn answer(cluster: &Cluster, servers: &BTreeSet<Name>) -> Answer {
     Answer {
         servers: server_reports(cluster, servers),
         graces,
+        grades: own_grades(core),
         sessions: sessions(core),
         problems: settings.chain(webhook).chain(san_warnings(core)).collect(),
         version: core.monitor.snapshot().version,
         no_quorum: None,
     }
+}
+
+fn own_grades(core: &Core) -> Vec<(Name, Rail, PathGrades)> {
+    let table = core.links.paths().borrow();
+    let paths = table.iter().filter(|path| path.up && matches!(path.peer, Machine::Director(_)));
+    paths.filter_map(|path| Some((path.peer.name().clone(), path.rail, path.quality?.grades))).collect()
 }
 
 /// Many vHBAs usually have the same warning.
@@ -117,9 +128,15 @@ pub fn server_reports(cluster: &Cluster, servers: &BTreeSet<Name>) -> BTreeMap<N
 fn server_report(cluster: &Cluster, state: &State, name: &Name) -> Option<ServerReport> {
     let problems = cluster.server_problems(&state.servers().get(name)?.value).into_iter();
     let report = |profile: &Profile| profile_report(cluster, state, &state.profiles()[&profile.name], name);
+    let paths = cluster.paths_of(name);
+    let grades = |(director, rail, _): &(Name, Rail, bool)| {
+        let quality = cluster.core().agents.path_quality(name, director, *rail)?;
+        Some((director.clone(), *rail, read_path_grades(&quality)))
+    };
     Some(ServerReport {
         problems: problems.filter(|problem| problem.reason() != Reason::PathDown).map(Cause::from).collect(),
-        paths: cluster.paths_of(name),
+        grades: paths.iter().filter_map(grades).collect(),
+        paths,
         profiles: state.profiles_on(name).map(|profile| (profile.name.clone(), report(profile))).collect(),
     })
 }

@@ -1,8 +1,8 @@
 //! The watch over the arrays of this director's SANs, by connections to their portals or by the state of its HBAs.
 //!
 //! A working array is mostly left alone, because some complain of connections without a login. It is probed now and
-//! then, while a vHBA waits here for its session, and when another director reports that it cannot reach it. So all
-//! directors know their own state before adapters move.
+//! then, while a vHBA waits here for its session, when pings or discovery fail, and when another director reports that
+//! it cannot reach it. So all directors know their own state before adapters move.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -47,6 +47,7 @@ pub(crate) async fn watch_portals(core: SharedCore) {
         let troubles = core.control.troubles();
         let mut questioned = heard.since_lately(&troubles, &core.own, now);
         questioned.extend(waited_for(&core));
+        questioned.append(&mut core.peers.doubted_sans.lock());
         let in_trouble = troubles[&core.own].keys().filter(|it| it.kind == ResourceKind::San);
         questioned.extend(in_trouble.map(|it| it.name.clone()));
         looked.retain(|san, at| portals.contains_key(san) && now.since(*at) < LOOK_ANYWAY);
@@ -101,7 +102,7 @@ async fn look_at_hba((san, hba): (Name, FcHba)) -> (Name, Option<UplinkState>) {
 }
 
 /// The SANs of vHBAs that have waited here for a while.
-fn waited_for(core: &Core) -> BTreeSet<Name> {
+pub(crate) fn waited_for(core: &Core) -> BTreeSet<Name> {
     let waiting = core.vhbas.shared.waiting_since(clock::now(), WAITS_FOR);
     let state = core.state.read();
     waiting.into_iter().filter_map(|it| Some(state.adapter(it)?.1.network.clone())).collect()

@@ -16,6 +16,7 @@ use twinrail_proto::grpc::internal::v1::{LanProbes, NetworkReport, lan_probes};
 use twinrail_raft_store::state::State;
 
 use crate::core::{Core, SharedCore};
+use crate::quality::lans::LanLoss;
 
 /// Probes are sent in bursts of this size, with a pause between them. A longer burst could overflow a switch's queue at
 /// the same probes in every round.
@@ -64,6 +65,7 @@ struct Probing {
 struct Port {
     socket: ProbePort,
     token: u64,
+    loss: LanLoss,
 }
 
 impl Probing {
@@ -86,22 +88,34 @@ impl Probing {
     fn round(&mut self, others: &[(DirectorId, Arc<NetworkReport>)]) -> BTreeMap<String, LanProbes> {
         self.open_ports();
         let others = others.iter().map(|(director, network)| (*director, read_report(network))).collect();
-        let inputs = self.ports.iter_mut().filter_map(|(lan, port)| Some((lan.clone(), port.receive()?))).collect();
+        let inputs =
+            self.ports.iter_mut().filter_map(|(lan, port)| Some((lan.clone(), port.receive(lan, &others)?))).collect();
         for (index, Outgoing { lan, probe, sequence }) in self.prober.round(&inputs, &others).into_iter().enumerate() {
             if index > 0 && index % BURST == 0 {
                 std::thread::sleep(BURST_PAUSE);
             }
-            let Port { socket, token } = &self.ports[&lan];
+            let Port { socket, token, .. } = &self.ports[&lan];
             socket.send(ProbeFrame { token: *token, sequence, vlan: probe.vlan, size: probe.size });
         }
-        self.prober.report(&inputs).into_iter().map(|(lan, report)| (lan.to_string(), write_lan(report))).collect()
+        let mut reports = BTreeMap::new();
+        for (lan, report) in self.prober.report(&inputs) {
+            let mut report = write_lan(report);
+            if let Some(Port { socket, token, loss }) = self.ports.get_mut(&lan) {
+                loss.send(socket, *token);
+                report.losses = loss.report();
+            }
+            reports.insert(lan.to_string(), report);
+        }
+        reports
     }
 
     /// Keeps a socket on each port that is up. The datapath reports a port that cannot be opened.
     fn open_ports(&mut self) {
         let mut former = std::mem::take(&mut self.ports);
         for (lan, device) in self.devices.iter().filter(|(_, device)| port_state(device) == Some(UplinkState::Up)) {
-            let open = || Some(Port { socket: ProbePort::open(device).ok()?, token: rand::random() });
+            let open = || {
+                Some(Port { socket: ProbePort::open(device).ok()?, token: rand::random(), loss: LanLoss::new(device) })
+            };
             if let Some(port) = former.remove(lan).filter(|port| port.socket.is_current(device)).or_else(open) {
                 self.ports.insert(lan.clone(), port);
             }
@@ -110,9 +124,12 @@ impl Probing {
 }
 
 impl Port {
-    fn receive(&mut self) -> Option<PortInput> {
-        let entry = |ProbeFrame { token, sequence, vlan, size }| ((Probe { vlan, size }, token), sequence);
-        Some(PortInput { token: self.token, arrived: self.socket.receive()?.into_iter().map(entry).collect() })
+    fn receive(&mut self, lan: &Name, others: &BTreeMap<DirectorId, Report>) -> Option<PortInput> {
+        let frames = self.socket.receive();
+        let tokens = others.iter().filter_map(|(director, report)| Some((*director, report.get(lan)?.token?)));
+        self.loss.receive(tokens, frames.as_deref());
+        let entry = |(_, ProbeFrame { token, sequence, vlan, size })| ((Probe { vlan, size }, token), sequence);
+        Some(PortInput { token: self.token, arrived: frames?.into_iter().map(entry).collect() })
     }
 }
 
@@ -126,11 +143,11 @@ fn write_lan(LanReport { token, probes }: LanReport) -> LanProbes {
         lost: ids(lost),
         at_fault: ids(at_fault),
     };
-    LanProbes { token, probes: probes.into_iter().map(write).collect() }
+    LanProbes { token, probes: probes.into_iter().map(write).collect(), losses: BTreeMap::new() }
 }
 
 fn read_report(network: &NetworkReport) -> Report {
-    let read = |LanProbes { token, probes }: &LanProbes| LanReport {
+    let read = |LanProbes { token, probes, losses: _ }: &LanProbes| LanReport {
         token: *token,
         probes: probes.iter().filter_map(read_probe).collect(),
     };

@@ -29,6 +29,12 @@ fn template(reason: Reason) -> Option<&'static str> {
         UpgradeUnfinalized => "When all directors are upgraded, run `twinrail cluster finalize`.",
         RailDown => "Check the rail's switch and its power supply.",
         PathDown => "Check the cables and switch ports of NAME, then run `twinrail cluster paths`.",
+        PathDegraded => {
+            "Check the named machine's cable and switch port, or else the switch, for errors and congestion."
+        }
+        PortBlocked => "Allow these ports in the machines' firewalls and in the switch's access lists.",
+        UplinkDegraded => "Check the cables and switch ports for errors and congestion.",
+        ArrayRefusesDirector => "Add the SAN address of NAME to the target's access list on the array.",
         UplinkDown => "Check the cables, the switch or array, and the port that is configured as the uplink.",
         NoSuccessor | NoHome => "Start, resume or repair a director that has an uplink to the LAN or SAN.",
         ServerOffline => {

@@ -16,6 +16,7 @@ mod machines;
 pub mod observed;
 mod paths;
 pub mod profiles;
+mod quality;
 pub mod tasks;
 #[cfg(test)]
 mod tests;
@@ -31,6 +32,7 @@ use observed::Observed;
 pub fn detect(state: &State, observed: &Observed) -> Findings {
     let mut findings = Findings::default();
     machines::check_directors(state, observed, &mut findings);
+    quality::check(observed, &mut findings);
     if let Some(cause) = &observed.no_quorum {
         graces::check_without_quorum(state, observed, cause, &mut findings);
         return findings;

@@ -4,8 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
+use twinrail_control::{Impairment, Impairments};
 use twinrail_proto::domain::{
-    Adapter, AdapterId, MoveProblem, Name, Profile, Rail, ResourceKey, Revision, Severity, UnixMillis,
+    Adapter, AdapterId, MoveProblem, Name, PathGrades, Profile, Rail, ResourceKey, Revision, Severity, UnixMillis,
 };
 use twinrail_proto::grpc::v1::{Problem, Reason};
 use twinrail_raft_store::state::Versioned;
@@ -30,6 +31,12 @@ pub struct Observed {
     pub directors: BTreeMap<Name, DirectorView>,
     /// The paths between running machines.
     pub paths: Vec<Path>,
+    /// The paths that are up, with the grades that `machine` gives them.
+    pub graded_paths: Vec<(Path, PathGrades)>,
+    pub impairments: Impairments,
+    pub unexplained_losses: Vec<Impairment>,
+    /// By SAN and portal, the directors for which that portal loses packets while another does not.
+    pub lossy_portals: BTreeMap<(String, String), Vec<Name>>,
     /// The servers that are attached to some director.
     pub servers: BTreeMap<Name, ServerReport>,
     /// The other servers that answer on a rail.
@@ -81,6 +88,7 @@ pub struct ServerReport {
     pub problems: Vec<Cause>,
     /// Each path's director and rail, and whether it is up.
     pub paths: Vec<(Name, Rail, bool)>,
+    pub grades: Vec<(Name, Rail, PathGrades)>,
     pub profiles: BTreeMap<Name, ProfileReport>,
 }
 

@@ -13,7 +13,7 @@ use twinrail_common::clock;
 use twinrail_failover::Moment;
 use twinrail_failover::vlan_probes::Findings;
 use twinrail_proto::domain::{DirectorId, Name, UnixMillis};
-use twinrail_proto::grpc::internal::v1::{LanProbes, NetworkReport, StoredChange};
+use twinrail_proto::grpc::internal::v1::{LanProbes, NetworkReport, SanProbes, StoredChange};
 use twinrail_proto::grpc::v1::Carrier;
 use twinrail_raft_store::state::{Branch, Vocabulary};
 
@@ -42,6 +42,9 @@ pub struct Peers {
     pub own_datapath: Mutex<Option<Carrier>>,
     pub own_network: Mutex<Arc<NetworkReport>>,
     pub own_probes: Mutex<BTreeMap<String, LanProbes>>,
+    pub own_san_probes: Mutex<BTreeMap<String, SanProbes>>,
+    /// The SANs whose probes have just failed, and whose portals are to be checked.
+    pub doubted_sans: Mutex<BTreeSet<Name>>,
     /// What this director concludes from the VLAN probes of all directors.
     pub vlan_findings: Mutex<Arc<Findings>>,
     pub(super) told: Mutex<BTreeMap<u64, Told>>,
@@ -113,9 +116,10 @@ pub(super) enum Answer {
 
 impl Peers {
     /// This director's report for the others.
-    pub(super) fn network_report(&self) -> NetworkReport {
+    pub fn network_report(&self) -> NetworkReport {
         let probes = self.own_probes.lock().clone();
-        NetworkReport { probes, ..NetworkReport::clone(&self.own_network.lock()) }
+        let sans = self.own_san_probes.lock().clone();
+        NetworkReport { probes, sans, ..NetworkReport::clone(&self.own_network.lock()) }
     }
 
     /// A director's last report, and the time of its last answer.

@@ -62,6 +62,7 @@ impl Cluster {
             director: resource_name(ResourceKind::Director, &director),
             rail: write_rail(rail).into(),
             up,
+            quality: self.core().agents.path_quality(server, &director, rail).filter(|_| up),
         };
         self.paths_of(server).into_iter().map(path).collect()
     }

@@ -10,14 +10,15 @@ use tonic::Status;
 use twinrail_common::status::reason::{problem, reason_of};
 use twinrail_control::ServerPath;
 use twinrail_failover::spares::{Defined, Offer};
-use twinrail_proto::domain::{AdapterId, CaStep, Epoch, Name, Prepared, Revision};
+use twinrail_proto::domain::{AdapterId, CaStep, Epoch, Grade, Name, Prepared, Rail, Revision};
+use twinrail_proto::grpc::convert::read_path_grades;
 use twinrail_proto::grpc::internal::v1::device_report::Device;
 use twinrail_proto::grpc::internal::v1::inspect_server_response::Contact;
 use twinrail_proto::grpc::internal::v1::{
     ApplicationReport, CaProgress, DefinedApplication, DeviceReport, DirectorMessage, Inspection, InspectionResult,
     Lun, PathReport, PreparedReport, QosReport, VhbaPath,
 };
-use twinrail_proto::grpc::v1::{Carrier, Problem, Reason};
+use twinrail_proto::grpc::v1::{Carrier, PathQuality, Problem, Reason};
 use twinrail_security::Seconds;
 
 use crate::control::convert::server_paths;
@@ -45,6 +46,8 @@ struct Attached {
     carriers: BTreeMap<AdapterId, Carrier>,
     qos: QosReport,
     paths: Vec<ServerPath>,
+    /// Of the paths that are up, by director.
+    qualities: BTreeMap<Name, [Option<PathQuality>; 2]>,
     problems: Vec<Problem>,
     version: String,
     watchdog: String,
@@ -209,6 +212,21 @@ impl AgentHub {
         self.agents.lock().get(server).map(|agent| agent.paths.clone()).unwrap_or_default()
     }
 
+    pub fn path_quality(&self, server: &Name, director: &Name, rail: Rail) -> Option<PathQuality> {
+        self.agents.lock().get(server)?.qualities.get(director)?[rail.index()]
+    }
+
+    /// Each server and director between which the port for disks is blocked on all paths that are up.
+    pub fn blocked_disk_ports(&self) -> Vec<(Name, Name)> {
+        let is_blocked = |quality: &PathQuality| read_path_grades(quality).disk_port == Grade::Blocked;
+        let mut pairs = Vec::new();
+        for (server, agent) in self.agents.lock().iter() {
+            let blocked = agent.qualities.iter().filter(|(_, rails)| rails.iter().flatten().all(is_blocked));
+            pairs.extend(blocked.map(|(director, _)| (server.clone(), director.clone())));
+        }
+        pairs
+    }
+
     /// Sends an inspection to the server's agent and waits for the result. The caller sets the timeout.
     pub async fn inspect(&self, server: &Name, inspection: Inspection) -> Result<InspectionResult, Contact> {
         let (number, (sender, result)) = (self.inspections.fetch_add(1, Ordering::Relaxed), oneshot::channel());
@@ -270,7 +288,15 @@ impl AgentHub {
 
     pub(super) fn on_paths(&self, server: &Name, session: u64, report: &PathReport) {
         let followed = (Revision(report.followed_revision), Epoch(report.followed_epoch));
-        self.update(server, session, |agent| (agent.followed, agent.paths) = (followed, server_paths(report)));
+        self.update(server, session, |agent| {
+            agent.followed = followed;
+            agent.paths = server_paths(report);
+            agent.qualities.clear();
+            for path in report.paths.iter().filter(|path| path.quality.is_some() && path.rail < 2) {
+                let Ok(director) = path.director.parse() else { continue };
+                agent.qualities.entry(director).or_default()[path.rail as usize] = path.quality;
+            }
+        });
     }
 
     /// Each report is complete: a device that it does not name is not there.

@@ -2,8 +2,8 @@
 //! that carries nothing and records the calls.
 
 use twinrail_datapath::{
-    Counters, DatapathKind, DirectorDatapath, DirectorTable, Filter, Grant, PathState, PublishReport, QosClass,
-    QosStatus, RuleMatches, Tempo,
+    Counters, DatapathKind, DirectorDatapath, DirectorTable, Filter, Grant, PathState, PeerPaths, PublishReport,
+    QosClass, QosStatus, RuleMatches, Tempo,
 };
 use twinrail_proto::domain::{AdapterId, UplinkState};
 
@@ -25,6 +25,11 @@ pub trait FramePath: Send + Sync + 'static {
 
     /// All paths to other machines as they are now.
     fn paths(&self) -> Vec<PathState>;
+
+    /// The same paths, for grading.
+    fn peer_paths(&self) -> Vec<PeerPaths> {
+        Vec::new()
+    }
 
     fn counters(&self) -> Counters;
 
@@ -74,6 +79,10 @@ impl FramePath for DirectorDatapath {
 
     fn paths(&self) -> Vec<PathState> {
         Self::paths(self)
+    }
+
+    fn peer_paths(&self) -> Vec<PeerPaths> {
+        Self::peer_paths(self)
     }
 
     fn counters(&self) -> Counters {

@@ -9,6 +9,7 @@ use twinrail_datapath::Grant;
 use twinrail_failover::Moment;
 use twinrail_failover::grace::{Consent, Request};
 use twinrail_proto::domain::{AdapterId, Name, ResourceKey, ResourceKind, Revision};
+use twinrail_proto::grpc::convert::write_grade;
 use twinrail_proto::grpc::internal::v1::{DirectorMessage, ServerLeaseGrant, ServerLeaseRequest};
 use twinrail_raft_store::state::State;
 
@@ -17,10 +18,11 @@ use crate::core::Core;
 
 impl Core {
     pub fn ask_servers(&self, requests: BTreeMap<Name, Request>) {
-        for (server, Request { asked_at, profiles, offers }) in requests {
+        for (server, Request { asked_at, profiles, offers, grades }) in requests {
             let profiles = profiles.into_iter().map(|(profile, revision)| (profile.into(), revision.0)).collect();
             let offers = offers.into_iter().map(|adapter| adapter.0).collect();
-            let server_lease = Some(ServerLeaseRequest { asked_at: asked_at.as_nanos(), profiles, offers });
+            let grades = grades.into_iter().map(|(adapter, grade)| (adapter.0, write_grade(grade).into())).collect();
+            let server_lease = Some(ServerLeaseRequest { asked_at: asked_at.as_nanos(), profiles, offers, grades });
             self.agents.try_send(&server, DirectorMessage { server_lease, ..DirectorMessage::default() });
         }
     }

@@ -34,7 +34,7 @@ use twinrail_control::StandIns;
 use twinrail_datapath::auth::Keyring;
 use twinrail_datapath::{Bell, Clock, Grant, Nanos, Priority, Waiter};
 use twinrail_failover::lease::grantor_wait;
-use twinrail_proto::domain::{AdapterId, Epoch, Name, RailAddresses, San};
+use twinrail_proto::domain::{AdapterId, Epoch, IscsiPort, Name, RailAddresses, San};
 use twinrail_proto::rail::ClusterTag;
 use twinrail_proto::rail::command::COMMAND_PORT;
 use twinrail_raft_store::state::{State, Vocabulary};
@@ -42,6 +42,7 @@ use twinrail_raft_store::store::StateView;
 use twinrail_storage::commands::rdma::DataPorts;
 use twinrail_storage::commands::tcp::{Listening, Refusals, TcpTargets};
 use twinrail_storage::polling::{PollPermit, Polling};
+use twinrail_storage::san::iscsi::Portals;
 
 pub use home::Facts;
 pub use npiv::guard_ports;
@@ -191,6 +192,11 @@ impl Vhbas {
     /// Closes retired SANs in the background, once no current or future table refers to them.
     pub fn close_given_up(&self) {
         self.sans.close();
+    }
+
+    /// What this director knows of a SAN's portals, whether or not it has a session there.
+    pub fn portals(&self, san: &Name, port: &IscsiPort) -> Portals {
+        self.sans.portals(san, port)
     }
 
     /// Sets how long a previous home may keep serving after this director replaced it.

@@ -102,6 +102,14 @@ impl Sans {
         inner.portals.values().for_each(|it| it.set_stopped_after(stopped_after));
     }
 
+    pub fn portals(&self, san: &Name, port: &IscsiPort) -> Portals {
+        let mut inner = self.inner.lock();
+        // A SAN in use keeps its portals when it is renamed.
+        let is_same = |used: &&Used| used.settings.directors().any(|own| used.settings.iscsi_port(own) == Some(port));
+        let in_use = inner.used.get(san).filter(is_same).map(|used| used.portals.clone());
+        in_use.unwrap_or_else(|| inner.portals.entry((san.clone(), port.clone())).or_default().clone())
+    }
+
     pub fn set_ungated(&self, ungated: Vec<Ungated>) {
         let mut inner = self.inner.lock();
         inner.portals.values().for_each(|portals| portals.set_ungated(ungated.clone()));

@@ -1,15 +1,18 @@
 // The details of servers and directors.
 
-import { CarrierKind, type LinkBandwidth, Rail } from "@v1/common";
+import { CarrierKind, type LinkBandwidth } from "@v1/common";
 import type { Director } from "@v1/director";
-import type { Server } from "@v1/server";
+import { type Server, ServerService } from "@v1/server";
 import type { JSX } from "preact";
+import { call } from "../api/client";
 import { History } from "../charts/History";
 import { ProfileCard } from "../fabric/ProfileCard";
 import { labels, mbps, rate, words } from "../model/format";
 import { directorCondition, serverCondition, uplinkCondition } from "../model/health";
+import { pathCondition, pathFigures } from "../model/paths";
 import { profilesOn, statusOf, traffic } from "../model/store";
 import { Badge, Facts, Home, Limited, Problems, Ref, Section } from "../ui/parts";
+import { useLoad } from "../ui/useLoad";
 
 export function reserved(link?: LinkBandwidth): string {
   if (!link?.speedMbps) return mbps(link?.guaranteedMbps ?? 0);
@@ -24,6 +27,33 @@ function common({ rails, bandwidth, version }: Server | Director): Record<string
     Guaranteed: reserved(bandwidth),
     Version: version,
   };
+}
+
+function Paths({ server }: { server: Server }): JSX.Element {
+  const { name } = server;
+  const { value: measured } = useLoad(() => call(ServerService.method.getServer, { name, staleOk: true }), [name]);
+  const figures = (director: string): string[] =>
+    measured?.paths.filter((path) => path.director === director && path.quality?.roundTrip).map(pathFigures) ?? [];
+  return (
+    <Section title="Paths">
+      {Array.from(
+        Map.groupBy(server.paths, (path) => path.director),
+        ([director, paths]) => (
+          <div key={director}>
+            <div class="pair">
+              <Home director={director} />
+              <span class="inline">
+                {paths.map((path) => (
+                  <Badge key={path.rail} is={pathCondition(path)} />
+                ))}
+              </span>
+            </div>
+            <span class="muted">{figures(director).join("; ")}</span>
+          </div>
+        ),
+      )}
+    </Section>
+  );
 }
 
 export function ServerDetails({ server }: { server: Server }): JSX.Element {
@@ -51,21 +81,7 @@ export function ServerDetails({ server }: { server: Server }): JSX.Element {
         }}
       />
       <History resource={server.name} />
-      <Section title="Paths">
-        {Array.from(
-          Map.groupBy(server.paths, (it) => it.director),
-          ([director, paths]) => (
-            <div key={director} class="pair">
-              <Home director={director} />
-              <span class="inline">
-                {paths.map(({ rail, up }) => (
-                  <Badge key={rail} is={[up ? "good" : "bad", `rail ${Rail[rail]} ${up ? "up" : "down"}`]} />
-                ))}
-              </span>
-            </div>
-          ),
-        )}
-      </Section>
+      <Paths server={server} />
     </>
   );
 }

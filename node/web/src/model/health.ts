@@ -11,6 +11,7 @@ import type { San } from "@v1/san";
 import type { Server } from "@v1/server";
 import { applicationCondition } from "./application";
 import { last, short, words } from "./format";
+import { pathCondition } from "./paths";
 import { doubt, noQuorum, problemIndex } from "./problems";
 import { type Adapter, adaptersOf, all, cluster, get, profileOf, statusOf } from "./store";
 import { judge } from "./verdict";
@@ -62,7 +63,7 @@ function serverState({ state }: Server): Condition {
 export function serverRail(server: Server, rail: Rail): Tone {
   const paths = server.paths.filter((it) => it.rail === rail && statusOf(it.director)?.alive);
   if (paths.length === 0) return server.state === ServerState.OFFLINE ? "bad" : "idle";
-  if (paths.every((it) => it.up)) return doubt.value ? "idle" : "good";
+  if (paths.every((path) => pathCondition(path)[0] === "good")) return doubt.value ? "idle" : "good";
   return paths.some((it) => it.up) ? "warn" : "bad";
 }
 

@@ -22,6 +22,7 @@ mod path;
 mod pool;
 mod profile;
 mod qos_policy;
+mod quality;
 mod restrictions;
 mod san;
 mod server;
@@ -47,6 +48,7 @@ pub use path::{FieldError, Path, Problems, clip};
 pub use pool::{DEFAULT_QUARANTINE_SECONDS, read_pool, write_pool};
 pub use profile::write_profile;
 pub use qos_policy::{read_qos_policy, write_qos_policy};
+pub use quality::{read_grade, read_path_grades, write_grade, write_path_quality};
 pub use restrictions::{
     read_access_list, read_lan_limits, read_restrictions, write_access_list, write_lan_limits, write_restrictions,
 };

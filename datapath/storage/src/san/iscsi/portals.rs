@@ -9,7 +9,7 @@ use twinrail_proto::domain::Name;
 use super::login::Agreement;
 use super::probes::Probes;
 use crate::lock;
-use crate::san::SessionId;
+use crate::san::{STILL_RUNNING, SessionId};
 use crate::scsi::Lun;
 
 /// The portals by which directors log in to one target: the portal group of each, as far as it is known, and which have failed.
@@ -58,6 +58,10 @@ struct Known {
     other_targets: BTreeSet<(SocketAddr, String)>,
     ungated: Vec<Ungated>,
     groups: BTreeMap<SocketAddr, u16>,
+    /// The groups that discovery has listed.
+    discovered: BTreeMap<SocketAddr, u16>,
+    /// The portals that lose packets while another one does not.
+    lossy: BTreeSet<SocketAddr>,
     /// When sessions ended there that nobody wanted to end.
     failed: BTreeMap<SocketAddr, Nanos>,
     /// See [`Portals::set_stopped_after`].
@@ -73,6 +77,7 @@ struct Known {
 #[derive(Debug, Default)]
 struct OfVhba {
     preferred: Option<SocketAddr>,
+    left_lossy_at: Option<Nanos>,
     /// When its first login began. Nothing is known of sessions before that.
     known_since: Option<Nanos>,
     /// Its earlier sessions were ended or waited for before this one.
@@ -97,6 +102,9 @@ const MOST_VHBAS: usize = 16_384;
 /// A portal that has failed is not the first choice for so long.
 const LEFT_FOR: Nanos = 60_000_000_000;
 
+/// A vHBA leaves a lossy portal at most once in this time. Each change resets its LUNs, and ALUA may send it back.
+const LEAVE_LOSSY_EVERY: Nanos = 600_000_000_000;
+
 /// The usual lease, and what clocks may differ by.
 const USUAL: Duration = Duration::from_millis(1_650);
 
@@ -109,6 +117,11 @@ impl Known {
             self.vhbas.clear();
         }
         self.vhbas.entry(vhba).or_default()
+    }
+
+    fn share_group(&self, one: SocketAddr, other: SocketAddr) -> bool {
+        let group = |portal| self.groups.get(&portal).or(self.discovered.get(&portal));
+        group(one).is_some() && group(one) == group(other)
     }
 
     fn failed_at(&self, vhba: SessionId, portal: SocketAddr) -> Option<Nanos> {
@@ -142,12 +155,38 @@ impl Portals {
         lock(&self.known).groups.insert(portal, agreement.portal_group.unwrap_or_default());
     }
 
+    /// A portal's group is remembered while the portal is unreachable, which is when a stand-in needs it.
+    pub fn learn_from_discovery(&self, groups: impl IntoIterator<Item = (SocketAddr, u16)>) {
+        lock(&self.known).discovered.extend(groups);
+    }
+
+    pub fn set_lossy(&self, lossy: BTreeSet<SocketAddr>) {
+        lock(&self.known).lossy = lossy;
+    }
+
+    /// Whether the session must end because its portal is lossy. If so, the vHBA's next login goes to another one.
+    pub(super) fn leave_if_lossy(&self, place: &Place, now: Nanos) -> bool {
+        let mut known = lock(&self.known);
+        let is_recent = |time: Option<Nanos>, period| time.is_some_and(|time| now < time + period);
+        let is_usable = |other: &SocketAddr| {
+            !known.lossy.contains(other) && !is_recent(known.failed_at(place.vhba, *other), LEFT_FOR)
+        };
+        let leaves = known.lossy.contains(&place.portal)
+            && place.others.iter().any(is_usable)
+            && !is_recent(known.of(place.vhba).left_lossy_at, LEAVE_LOSSY_EVERY);
+        if leaves {
+            known.of(place.vhba).left_lossy_at = Some(now);
+            known.failed.insert(place.portal, now);
+        }
+        leaves
+    }
+
     /// Where the next login goes: to the first that has not failed lately, beginning with the preferred one; where all have, to the one that did so first.
     pub fn next_of(&self, vhba: SessionId, own: &[SocketAddr], now: Nanos) -> Option<SocketAddr> {
         let known = lock(&self.known);
         let failed = |it: &&SocketAddr| known.failed_at(vhba, **it).filter(|at| now < at.saturating_add(LEFT_FOR));
         let preferred = known.vhbas.get(&vhba).and_then(|it| it.preferred);
-        own.iter().min_by_key(|it| (failed(it), Some(**it) != preferred)).copied()
+        own.iter().min_by_key(|it| (failed(it), Some(**it) != preferred, known.lossy.contains(it))).copied()
     }
 
     /// The vHBA's next login goes there.
@@ -222,7 +261,8 @@ impl Portals {
     pub(super) fn former_of(&self, place: &Place, since: Nanos, now: Nanos) -> Vec<Former> {
         let mut known = lock(&self.known);
         let since = since.max(*known.of(place.vhba).known_since.get_or_insert(now));
-        let stopped = since.saturating_add(known.stopped_after.unwrap_or(USUAL).as_nanos() as Nanos);
+        let stopped_after = known.stopped_after.unwrap_or(USUAL).as_nanos() as Nanos;
+        let stopped = since.saturating_add(stopped_after);
         let (last, group) = (known.vhbas[&place.vhba].last, known.groups.get(&place.portal));
         let is_takeover = now < stopped || last.is_none_or(|it| it.admitted < since);
         let of_others = known.others.iter().filter(|_| is_takeover);
@@ -234,13 +274,44 @@ impl Portals {
             |portal, target| Former { portal, target, takeover: is_takeover.then_some(since), until: until(portal) };
         let other_targets = known.other_targets.iter().filter(|_| is_takeover);
         let other_targets = other_targets.map(|(portal, target)| former(*portal, Some(target.clone())));
-        apart.into_iter().map(|portal| former(*portal, None)).chain(other_targets).collect()
+        // A stand-in cannot outwait the home, but its own login ends the home's session within one group.
+        let of_own_target =
+            |portal: &SocketAddr| match stopped == STILL_RUNNING && known.share_group(*portal, place.portal) {
+                true => Former { until: Some(now + stopped_after), ..former(*portal, None) },
+                false => former(*portal, None),
+            };
+        apart.into_iter().map(of_own_target).chain(other_targets).collect()
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    fn place() -> Place {
+        let [portal, other] = ["192.0.2.1:1", "192.0.2.2:1"].map(|address| address.parse().unwrap());
+        Place { vhba: SessionId([1; 6]), portal, others: vec![other], portals: Portals::default() }
+    }
+
+    #[test]
+    fn a_stand_in_needs_an_unreachable_portal_unless_it_is_of_the_same_group() {
+        for (groups, is_needed) in [(&[][..], true), (&[1], true), (&[1, 2], true), (&[1, 1], false)] {
+            let place = place();
+            place.portals.learn_from_discovery([place.portal, place.others[0]].into_iter().zip(groups.iter().copied()));
+            let [former] = &place.portals.former_of(&place, STILL_RUNNING, 5)[..] else { panic!("it is always tried") };
+            assert_eq!(former.until == Some(STILL_RUNNING), is_needed, "{groups:?}");
+        }
+    }
+
+    #[test]
+    fn a_lossy_portal_is_left_seldom_and_only_for_a_working_one() {
+        let place = place();
+        let leaves = |now| place.portals.leave_if_lossy(&place, now);
+        assert!(!leaves(0));
+        place.portals.set_lossy([place.portal].into());
+        place.portals.fail(place.others[0], 0);
+        assert_eq!([1, LEFT_FOR, 2 * LEFT_FOR, LEFT_FOR + LEAVE_LOSSY_EVERY].map(leaves), [false, true, false, true]);
+    }
 
     #[test]
     fn a_portal_that_fails_is_left_for_the_next_and_comes_back() {

@@ -8,6 +8,8 @@
 //!
 //! Leaving costs a LUN RESET, which disturbs other hosts. So a portal is not left while it answers a probe about as
 //! soon as the others do, or while the whole array is silent.
+//!
+//! A session also leaves a portal that the director has found to lose packets.
 
 use std::net::SocketAddr;
 use std::os::fd::BorrowedFd;
@@ -30,12 +32,14 @@ const PROBE_AFTER: Nanos = 250 * MILLISECOND;
 /// The session's own portal may answer so much later than another one.
 const LEAVE_AFTER: Nanos = 500 * MILLISECOND;
 const LOOK_EVERY: Nanos = 20 * MILLISECOND;
+const CHECK_LOSS_EVERY: Nanos = 500 * MILLISECOND;
 
 pub(super) struct WatchedSession {
     session: Box<dyn Session>,
     place: Place,
     initiator: String,
     state: State,
+    check_loss_at: Nanos,
 }
 
 enum State {
@@ -57,7 +61,7 @@ struct Probing {
 
 impl WatchedSession {
     pub fn new(session: Box<dyn Session>, place: Place, initiator: String) -> Self {
-        Self { session, place, initiator, state: State::Trusting(None) }
+        Self { session, place, initiator, state: State::Trusting(None), check_loss_at: 0 }
     }
 
     /// When the probes of the present silence begin; None: there is no silence that needs them.
@@ -96,6 +100,17 @@ impl WatchedSession {
         SessionEnd::Unavailable(format!("the portal {} is not responding, but another portal is", self.place.portal))
     }
 
+    fn leave_if_lossy(&mut self, now: Nanos) -> Option<SessionEnd> {
+        if now < self.check_loss_at {
+            return None;
+        }
+        self.check_loss_at = now + CHECK_LOSS_EVERY;
+        self.place.portals.leave_if_lossy(&self.place, now).then(|| {
+            self.state = State::Left;
+            SessionEnd::Unavailable(format!("the portal {} loses packets, but another does not", self.place.portal))
+        })
+    }
+
     fn has_left(&self) -> bool {
         matches!(self.state, State::Left)
     }
@@ -125,7 +140,7 @@ impl Session for WatchedSession {
     fn poll(&mut self, now: Nanos, into: &mut Vec<Report>) {
         if !self.has_left() {
             self.session.poll(now, into);
-            into.extend(self.watch(now).map(Report::Ended));
+            into.extend(self.watch(now).or_else(|| self.leave_if_lossy(now)).map(Report::Ended));
         }
     }
 

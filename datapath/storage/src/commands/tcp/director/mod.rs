@@ -10,7 +10,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use bytes::Bytes;
 use twinrail_datapath::auth::Keyring;
 use twinrail_datapath::{Deadlines, Nanos};
-use twinrail_datapath_sys::{Epoll, Events, set_backlog};
+use twinrail_datapath_sys::{Epoll, Events, listen_on_rail};
 use twinrail_proto::domain::{AdapterId, Epoch, Name, Rail, RailAddresses};
 use twinrail_proto::rail::Incarnation;
 use twinrail_proto::rail::command::{Body, CommandError, Head, RefusalCause, Refused};
@@ -146,9 +146,7 @@ impl TcpTargets {
         let Listening { addresses, port, data, servers, keyring } = listening;
         let mut targets = Self::new(data, servers, keyring)?;
         for rail in Rail::ALL {
-            let listener = TcpListener::bind(SocketAddr::new(addresses.on(rail), port))?;
-            set_backlog(&listener, BACKLOG)?;
-            listener.set_nonblocking(true)?;
+            let listener = listen_on_rail(SocketAddr::new(addresses.on(rail), port), BACKLOG)?;
             targets.epoll.add(&listener, rail.index() as u64)?;
             targets.listeners.push(listener);
         }

@@ -1,0 +1,25 @@
+//! The quality of a rail path, in words.
+
+use twinrail_proto::domain::Grade;
+use twinrail_proto::grpc::convert::read_path_grades;
+use twinrail_proto::grpc::v1::PathQuality;
+
+use crate::text::NOTHING;
+
+/// The state of a path that is up.
+pub fn state(quality: Option<&PathQuality>) -> String {
+    let grades = quality.map(read_path_grades).unwrap_or_default();
+    let ports = [("7402", grades.control_port), ("7404", grades.disk_port), ("7405", grades.tunnel_port)];
+    let blocked: Vec<&str> = ports.into_iter().filter(|(_, grade)| grade.is_fault()).map(|(port, _)| port).collect();
+    match grades.worst() {
+        Grade::Good => "up".to_owned(),
+        Grade::Recovering => "recovering".to_owned(),
+        _ if grades.link.is_fault() => "DEGRADED".to_owned(),
+        _ => format!("BLOCKED ({})", blocked.join(", ")),
+    }
+}
+
+pub fn loss(quality: Option<&PathQuality>) -> String {
+    let Some(quality) = quality else { return NOTHING.to_owned() };
+    format!("{:.1} / {:.1} %", 100.0 * quality.receive_loss, 100.0 * quality.send_loss)
+}
