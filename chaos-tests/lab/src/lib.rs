@@ -54,6 +54,7 @@ pub mod measure;
 pub mod memory_limit;
 pub mod meter;
 pub mod namespace;
+pub mod path_fault;
 pub mod peer;
 pub mod planned;
 pub mod postgresql;

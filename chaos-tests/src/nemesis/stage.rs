@@ -13,22 +13,23 @@ use twinrail_lab::layout::{IPOIB_MTU, LAN_HOST_NAME, RailFamily};
 use twinrail_lab::measure::clock::{self, Nanos};
 use twinrail_lab::scenario::{DEVICES, Scenario, eventually};
 use twinrail_lab::storage::{PROFILE, VHBA, add_array};
-use twinrail_lab::{Lab, Layout, sick};
+use twinrail_lab::{Lab, Layout, interrupt, sick};
 use twinrail_proto::domain::DirectorRole;
 
 use super::clients::api::ApiClients;
 use super::clients::spoof::Spoofer;
 use super::database;
 use super::evidence::{CardSeen, Evidence};
-use super::faults::{SERVER_LOSS, outages, servers};
+use super::faults::{SERVER_LOSS, Struck, outages, paths, servers};
 use super::observation::Observers;
 use super::options::{Length, Plan};
 use super::quiet::{self, Service};
+use super::schedule::Step;
 use super::workload::Workload;
-use super::world::{SMALL_DISK, SPARE_SERVER, World};
+use super::world::{SMALL_DISK, SPARE_SERVER, World, wait};
 
 /// Profiles with network cards are on these, the one with the disk on the last.
-const CARD_SERVERS: [&str; 2] = ["s1", "s2"];
+pub(super) const CARD_SERVERS: [&str; 2] = ["s1", "s2"];
 pub(super) const DISK_SERVER: &str = "s3";
 const LUN: u16 = 1;
 const MEBIBYTES: u64 = 16;
@@ -42,6 +43,9 @@ const STEP: Duration = Duration::from_secs(6);
 const LONG_TCP_TIMEOUT_S: u64 = 90;
 /// Where the lab can limit that timeout to a second, the default of 15 retries would end a connection after 15 s.
 const MORE_TCP_RETRIES: &str = "echo 90 > /proc/sys/net/ipv4/tcp_retries2";
+
+/// The rest before a fault of a path. An earlier fault counts against its path for 10 s.
+const BEFORE_PATH_FAULT: Duration = Duration::from_secs(10);
 
 /// Everything that runs.
 pub struct Stage {
@@ -85,7 +89,7 @@ impl Stage {
         if plan.includes(SERVER_LOSS) {
             servers::prepare(lab, &cli)?;
         }
-        if plan.includes(outages::MAJORITY_DOWN) {
+        if has_long_outages(plan) {
             for machine in CARD_SERVERS.into_iter().chain([LAN_HOST_NAME]) {
                 lab.script(machine, MORE_TCP_RETRIES)?;
             }
@@ -120,6 +124,24 @@ impl Workload for Stage {
         self.watched.iter_mut().try_for_each(|it| it.wait_for_answers())
     }
 
+    fn inflict(&mut self, step: &Step) -> Result<Struck> {
+        let rate = if paths::ALL.contains(&step.fault) { disk_rate(&self.blocks, BEFORE_PATH_FAULT)? } else { None };
+        let mut struck = (step.fault.inflict)(&mut self.world, step)?;
+        struck.detour.iter_mut().for_each(|detour| detour.disk_rate_before = rate.unwrap_or_default());
+        Ok(struck)
+    }
+
+    fn hold(&mut self, step: &Step, struck: &mut Struck) -> Result<()> {
+        match struck.detour.as_mut().filter(|detour| detour.within < step.hold) {
+            Some(detour) => {
+                wait(detour.within);
+                detour.disk_rate_after = disk_rate(&self.blocks, step.hold - detour.within)?;
+            }
+            None => wait(step.hold),
+        }
+        Ok(())
+    }
+
     fn observe(&mut self, evidence: &mut Evidence) -> Result<()> {
         evidence.devices.push(quiet::devices(&self.world)?);
         Ok(())
@@ -152,6 +174,17 @@ impl Workload for Stage {
     }
 }
 
+/// Waits, and returns the responses per second. `None` if the run was interrupted.
+fn disk_rate(load: &RunningLoad, time: Duration) -> Result<Option<f64>> {
+    let before = load.progress()?;
+    wait(time);
+    Ok((!interrupt::was_told()).then_some((load.progress()? - before) as f64 / time.as_secs_f64()))
+}
+
+fn has_long_outages(plan: &Plan) -> bool {
+    paths::ALL.into_iter().chain([outages::MAJORITY_DOWN]).any(|fault| plan.includes(fault))
+}
+
 struct Parts {
     sick: BTreeMap<String, sick::SickMachine>,
     array: twinrail_lab::array::Array,
@@ -181,7 +214,7 @@ pub(super) fn layout(plan: &Plan) -> Layout {
     let pair = servers::PAIR.into_iter().filter(|_| plan.includes(SERVER_LOSS));
     let servers = CARD_SERVERS.into_iter().chain([DISK_SERVER, SPARE_SERVER]).chain(pair).map(str::to_owned).collect();
     let mut jumbo = Layout { directors, servers, full_size_probes: 4, ..Layout::default().short_timeouts() };
-    if plan.includes(outages::MAJORITY_DOWN) {
+    if has_long_outages(plan) {
         jumbo.tcp_timeout_s = LONG_TCP_TIMEOUT_S;
     }
     let layout = match plan.seed % 3 {

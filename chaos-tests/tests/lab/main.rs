@@ -8,6 +8,7 @@ mod agents;
 mod applications;
 mod backups;
 mod bad_input;
+mod bad_paths;
 mod browser;
 mod cluster_file;
 mod containers;

@@ -6,7 +6,7 @@ use std::process::{Command, Stdio};
 
 use anyhow::{Context, Result, ensure};
 use rustix::process::{Pid, Signal, kill_process};
-use twinrail_chaos_tests::nemesis::invariants::{self, Verdict, honest_status};
+use twinrail_chaos_tests::nemesis::invariants::{self, Verdict, honest_status, working_path};
 use twinrail_chaos_tests::nemesis::options::Options;
 use twinrail_chaos_tests::nemesis::run::run;
 use twinrail_lab::remnants;
@@ -31,8 +31,9 @@ fn the_invariants_hold_through_a_short_schedule_and_the_report_says_so() -> Resu
         Options { seed: Some(1), schedule: Some(schedule), report: Some(report.clone()), ..Options::default() };
     let _place = remnants::place()?;
     let mut plan = options.plan()?;
-    // It needs long outages, and waits 30 s after the last fault.
-    plan.invariants.retain(|invariant| invariant.name != honest_status::INVARIANT.name);
+    // These need long faults.
+    plan.invariants
+        .retain(|invariant| ![honest_status::INVARIANT.name, working_path::INVARIANT.name].contains(&invariant.name));
     let outcome = run(&plan)?;
     ensure!(!outcome.evidence.listings.is_empty(), "no director returned its problems");
     ensure!(outcome.evidence.broken_off.is_none(), "{:?}", outcome.evidence.broken_off);

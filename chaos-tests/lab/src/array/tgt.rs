@@ -186,6 +186,18 @@ impl Array {
         self.admin(&format!("--op bind --mode target --tid {number} --initiator-name {initiator}"))
     }
 
+    /// Replaces the target's access list with these addresses, until the array restarts.
+    pub fn admit_only(&mut self, target: &str, addresses: &[String]) -> Result<()> {
+        let number = self.target(target)?.number;
+        for address in addresses {
+            self.admin(&format!("--op bind --mode target --tid {number} --initiator-address {address}"))?;
+        }
+        for initiator in self.target(target)?.initiators.clone() {
+            self.admin(&format!("--op unbind --mode target --tid {number} --initiator-name {initiator}"))?;
+        }
+        Ok(())
+    }
+
     /// From now on a login to the target needs CHAP with this user and secret.
     pub fn require_chap(&mut self, target: &str, user: &str, secret: &str) -> Result<()> {
         let entry = self.target(target)?;

@@ -11,6 +11,7 @@ mod machines;
 mod operator;
 pub(super) mod outages;
 mod partitions;
+pub(super) mod paths;
 mod processes;
 pub(super) mod servers;
 mod stores;
@@ -55,6 +56,8 @@ pub struct Struck {
     /// The server that a spare must replace.
     pub server: Option<String>,
     pub interruption: Interruption,
+    /// Set if the traffic must find another path while the fault lasts.
+    pub detour: Option<paths::Detour>,
 }
 
 #[derive(Clone, Copy)]
@@ -79,7 +82,7 @@ impl fmt::Debug for Fault {
 }
 
 /// The schedule of a seed depends on this order.
-pub const ALL: [Fault; 39] = [
+pub const ALL: [Fault; 41] = [
     processes::KILL,
     processes::POWER_CUT,
     processes::POWER_CUT_ALL,
@@ -119,11 +122,19 @@ pub const ALL: [Fault; 39] = [
     outages::ARRAY_FREEZE,
     outages::TARGET_DELETED,
     outages::LUN_MISSING,
+    paths::BAD_RAIL,
+    paths::BAD_UPLINK,
 ];
 
 /// Added to the random duration of a generated step.
 pub fn minimum_hold(fault: Fault) -> Duration {
-    if outages::ALL.contains(&fault) { outages::MINIMUM_HOLD } else { database::minimum_hold(fault) }
+    if outages::ALL.contains(&fault) {
+        outages::MINIMUM_HOLD
+    } else if paths::ALL.contains(&fault) {
+        paths::MINIMUM_HOLD
+    } else {
+        database::minimum_hold(fault)
+    }
 }
 
 pub fn named(name: &str) -> Result<Fault> {
@@ -169,6 +180,7 @@ impl Struck {
             off_lan: Vec::new(),
             server: None,
             interruption,
+            detour: None,
         }
     }
 }

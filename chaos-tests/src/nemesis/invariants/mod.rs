@@ -21,6 +21,7 @@ mod one_lease;
 mod serves_again;
 mod true_votes;
 mod unique;
+pub mod working_path;
 
 use anyhow::Result;
 use twinrail_harness as harness;
@@ -90,7 +91,7 @@ pub enum Verdict {
     NotSeen,
 }
 
-pub const ALL: [Invariant; 19] = [
+pub const ALL: [Invariant; 20] = [
     unique::INVARIANT,
     one_home::INVARIANT,
     epochs::INVARIANT,
@@ -110,6 +111,7 @@ pub const ALL: [Invariant; 19] = [
     converged::INVARIANT,
     failed_disk_stops::INVARIANT,
     honest_status::INVARIANT,
+    working_path::INVARIANT,
 ];
 
 pub fn named(name: &str, among: &[Invariant]) -> Result<Invariant> {

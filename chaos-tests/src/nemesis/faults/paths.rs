@@ -1,0 +1,136 @@
+//! Generated faults of single paths, as place × traffic × manner. A working alternative always remains.
+
+use std::time::Duration;
+
+use anyhow::{Context, Result};
+use rand::SeedableRng;
+use rand::rngs::SmallRng;
+use rand::seq::IndexedRandom;
+use twinrail_lab::Segment;
+use twinrail_lab::config::INTERNAL_PORT;
+use twinrail_lab::path_fault::{Direction, Manner, PathFault, Traffic};
+use twinrail_lab::storage::VHBA;
+use twinrail_proto::rail::command::COMMAND_PORT;
+use twinrail_proto::rail::{TUNNEL_PORT, UDP_RAIL_PORT};
+
+use super::outages::MAJORITY_DOWN;
+use super::{Fault, Interruption, Struck};
+use crate::nemesis::schedule::Step;
+use crate::nemesis::stage::{CARD_SERVERS, DISK_SERVER};
+
+pub const ALL: [Fault; 2] = [BAD_RAIL, BAD_UPLINK];
+pub const MINIMUM_HOLD: Duration = Duration::from_secs(21);
+const LOSSY_RAIL_AVOIDED_WITHIN: Duration = Duration::from_secs(3);
+const AVOIDED_WITHIN: Duration = Duration::from_secs(15);
+
+const LOSS_PERCENTS: [u8; 5] = [2, 5, 10, 20, 50];
+const PORTS: [u16; 4] = [INTERNAL_PORT, UDP_RAIL_PORT, COMMAND_PORT, TUNNEL_PORT];
+
+pub const BAD_RAIL: Fault = Fault {
+    name: "bad-rail",
+    means: "a rail's cable or switch drops, rejects or loses some traffic, also during a restart or without a quorum",
+    inflict: |world, step| {
+        let director = world.target(step)?;
+        let machines = [Some(director.as_str()), Some(CARD_SERVERS[0]), Some(DISK_SERVER), None];
+        let places = machines.into_iter().flat_map(|machine| Segment::RAILS.map(|rail| (machine, vec![rail])));
+        let fault = draw(&Vec::from_iter(places), step)?;
+        world.lab.impair(&fault)?;
+        match step.draw % 4 {
+            0 => {
+                let machine = fault.machine.clone().unwrap_or(director);
+                world.lab.kill(&machine).and_then(|()| world.lab.start(&machine))?;
+                Ok(struck(&fault, Some(Struck::seen(format!("{machine} restarts"), Interruption::Outage))))
+            }
+            1 if world.has_grace => Ok(struck(&fault, Some((MAJORITY_DOWN.inflict)(world, step)?))),
+            _ => Ok(struck(&fault, None)),
+        }
+    },
+    heal: |world, step, struck| world.lab.repair().and_then(|()| (MAJORITY_DOWN.heal)(world, step, struck)),
+};
+
+pub const BAD_UPLINK: Fault = Fault {
+    name: "bad-uplink",
+    means: "a home's LAN or SAN cable drops or loses some traffic, or its port for disks is blocked on both rails",
+    inflict: |world, step| {
+        let of_vnic = world.homes()?.remove(0);
+        let of_vhba = world.cli()?.vhba(VHBA)?.home().to_owned();
+        let places =
+            [(&of_vnic, vec![Segment::Lan]), (&of_vhba, vec![Segment::San]), (&of_vhba, Segment::RAILS.into())];
+        let fault = draw(&places.map(|(home, segments)| (Some(home.as_str()), segments)), step)?;
+        world.lab.impair(&fault)?;
+        Ok(struck(&fault, None))
+    },
+    heal: |world, _, _| world.lab.repair(),
+};
+
+/// What `uses-working-path` expects of a round, and what was measured for it.
+#[derive(Clone, Debug, Default)]
+pub struct Detour {
+    pub within: Duration,
+    /// The subject of the problem that must be listed.
+    pub culprit: Option<String>,
+    /// The disk's responses per second, before the fault and after `within`.
+    pub disk_rate_before: f64,
+    pub disk_rate_after: Option<f64>,
+}
+
+fn struck(fault: &PathFault, combined: Option<Struck>) -> Struck {
+    let is_lossy_rail = matches!(
+        (&fault.segments[..], fault.traffic, fault.manner),
+        ([Segment::Rail(_)], Traffic::All, Manner::Lose(5..) | Manner::Drop)
+    );
+    let within = if is_lossy_rail && combined.is_none() { LOSSY_RAIL_AVOIDED_WITHIN } else { AVOIDED_WITHIN };
+    // Beacons fall back to unicast, and only servers with vNICs use the tunnel. One director cannot compare paths.
+    let is_listed = !matches!(fault.traffic, Traffic::Multicast | Traffic::Port(TUNNEL_PORT))
+        && combined.as_ref().is_none_or(|other| other.away.is_empty());
+    let culprit = match &fault.machine {
+        Some(name) if name.starts_with('d') => format!("directors/{name}"),
+        Some(name) => format!("servers/{name}"),
+        None => "cluster".to_owned(),
+    };
+    let detour = Some(Detour { within, culprit: is_listed.then_some(culprit), ..Detour::default() });
+    match combined {
+        Some(other) => Struck { subject: format!("{fault}; {}", other.subject), detour, ..other },
+        None => Struck { detour, ..Struck::seen(fault.to_string(), Interruption::Outage) },
+    }
+}
+
+fn draw(places: &[(Option<&str>, Vec<Segment>)], step: &Step) -> Result<PathFault> {
+    let kinds = [Traffic::All, Traffic::Tcp, Traffic::Udp, Traffic::Multicast, Traffic::Large];
+    let mut faults = Vec::new();
+    for (machine, segments) in places {
+        // Each packet that enters a switch also leaves it.
+        let directions = [Direction::Incoming, Direction::Outgoing, Direction::Both];
+        let directions = if machine.is_some() { &directions[..] } else { &directions[..1] };
+        for traffic in kinds.into_iter().chain(PORTS.map(Traffic::Port)) {
+            for manner in
+                [Manner::Drop, Manner::Reject, Manner::Flap].into_iter().chain(LOSS_PERCENTS.map(Manner::Lose))
+            {
+                let fault = |&direction| PathFault {
+                    machine: machine.map(str::to_owned),
+                    segments: segments.clone(),
+                    traffic,
+                    manner,
+                    direction,
+                };
+                faults.extend(directions.iter().map(fault).filter(is_promised));
+            }
+        }
+    }
+    faults.choose(&mut SmallRng::seed_from_u64(step.draw)).cloned().context("no fault fits these places")
+}
+
+/// Whether Twinrail must avoid the fault in time. "Limits" in docs/how-to/bad-paths.md explains the others.
+fn is_promised(fault: &PathFault) -> bool {
+    use Manner::{Drop, Flap, Lose, Reject};
+    use Traffic::{All, Large, Multicast, Port, Tcp, Udp};
+    match (&fault.segments[..], fault.traffic, fault.manner) {
+        ([Segment::Rail(_)], All | Udp | Multicast | Port(UDP_RAIL_PORT), _) => true,
+        ([Segment::Rail(_)], Port(TUNNEL_PORT), manner) => matches!(manner, Drop | Reject),
+        ([Segment::Rail(_)], Tcp | Port(_) | Large, manner) => matches!(manner, Drop | Reject | Flap | Lose(20..)),
+        ([Segment::Lan], All | Large, Drop | Flap | Lose(10..)) => true,
+        ([Segment::San], All | Large, Flap | Lose(10..)) | ([Segment::San], All | Tcp, Drop | Reject) => true,
+        ([_, _], Port(COMMAND_PORT), Drop | Reject) => true,
+        _ => false,
+    }
+}
