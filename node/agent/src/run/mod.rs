@@ -55,8 +55,6 @@ use super::{diskless, nics, status};
 const HEARD: usize = 64;
 /// News of the datapath's threads; more of them say nothing new.
 const DATAPATH_NEWS: usize = 1024;
-/// Released profiles that are repeated to directors; older ones have been completed without.
-const MAX_RELEASED: usize = 256;
 
 struct Runner {
     agent: Agent,
@@ -457,20 +455,6 @@ impl Runner {
         if let Ok(released) = written {
             self.acknowledge(released);
         }
-    }
-
-    /// What had to be durable first is: directors may know of these releases.
-    fn acknowledge(&mut self, released: Durable) {
-        if released.is_empty() {
-            return;
-        }
-        let room = MAX_RELEASED.saturating_sub(released.len());
-        while self.released.len() > room {
-            let oldest = self.released.iter().min_by_key(|(_, revision)| **revision).map(|(name, _)| name.clone());
-            oldest.and_then(|it| self.released.remove(&it));
-        }
-        self.released.extend(released);
-        self.say();
     }
 
     /// Gives the datapath the table that fits what is known now.

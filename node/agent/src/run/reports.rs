@@ -10,9 +10,27 @@ use twinrail_proto::grpc::internal::v1::{AgentMessage, DeviceReport, QosReport, 
 use twinrail_proto::grpc::v1::{Problem, Reason};
 
 use super::Runner;
+use crate::keeper::Durable;
 use crate::status::{Facts, Status};
 
+/// Released profiles that are repeated to directors; older ones have been completed without.
+const MAX_RELEASED: usize = 256;
+
 impl Runner {
+    /// Reports releases to the directors, once they are durable.
+    pub(super) fn acknowledge(&mut self, released: Durable) {
+        if released.is_empty() {
+            return;
+        }
+        let room = MAX_RELEASED.saturating_sub(released.len());
+        while self.released.len() > room {
+            let oldest = self.released.iter().min_by_key(|(_, revision)| **revision).map(|(name, _)| name.clone());
+            oldest.and_then(|it| self.released.remove(&it));
+        }
+        self.released.extend(released);
+        self.say();
+    }
+
     pub(super) fn report_network(&mut self) {
         let problems = self.network_problems();
         self.logged_network.log_network(&problems);

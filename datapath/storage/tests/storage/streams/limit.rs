@@ -1,10 +1,11 @@
 //! A director closes connections beyond its limit, and keeps those that it has.
 
-use std::io::{ErrorKind, Read};
+use std::io::{ErrorKind, Read, Write};
 use std::net::{Ipv4Addr, TcpStream};
 use std::time::{Duration, Instant};
 
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+use twinrail_datapath::auth::Handshake;
 use twinrail_datapath::monotonic_ns;
 use twinrail_proto::rail::command::COMMAND_PORT;
 use twinrail_storage::commands::tcp::{Listening, MAX_CONNECTIONS, TcpTargets};
@@ -25,7 +26,12 @@ fn a_connection_beyond_the_limit_is_closed() {
         Listening { addresses, port: COMMAND_PORT, data: Default::default(), servers, keyring: <_>::default() };
     let mut director = TcpTargets::listen(listening).unwrap();
     let mut turn = || director.turn(monotonic_ns(), &mut Vec::new()).unwrap();
-    let connect = || TcpStream::connect((addresses.a, COMMAND_PORT)).expect("two descriptors for each connection");
+    let connect = || {
+        let mut stream = TcpStream::connect((addresses.a, COMMAND_PORT)).expect("two descriptors for each connection");
+        // Silent connections would be accepted later, and in any order.
+        stream.write_all(&[Handshake::FIRST_BYTE]).unwrap();
+        stream
+    };
     let within: Vec<TcpStream> = (0..MAX_CONNECTIONS).map(|_| connect()).inspect(|_| turn()).collect();
     let (beyond, deadline) = (connect(), Instant::now() + Duration::from_secs(60));
     while !is_closed(&beyond) {
