@@ -17,8 +17,6 @@ use crate::rail::{Nanos, udp};
 
 /// What VXLAN puts between UDP and a frame.
 pub(crate) const TUNNEL_HEADER: u32 = 8;
-/// See [`PathQuality::needs_patience`]. With 50 % loss, twelve packets in a row are lost once in 4,096.
-const PATIENCE_FACTOR: Nanos = 4;
 
 /// A machine that hellos are exchanged with.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -75,9 +73,9 @@ impl PeerPaths {
     pub fn set_quality(&self, qualities: [Option<PathQuality>; 2]) {
         for (path, quality) in self.0.paths.iter().zip(qualities) {
             *lock(&path.quality) = quality;
-            let PathQuality { grades, needs_patience, .. } = quality.unwrap_or_default();
-            path.grade.store(grades.link as u8, Ordering::Relaxed);
-            path.needs_patience.store(needs_patience, Ordering::Relaxed);
+            let quality = quality.unwrap_or_default();
+            path.grade.store(quality.grades.link as u8, Ordering::Relaxed);
+            path.patience_factor.store(quality.patience_factor(), Ordering::Relaxed);
         }
     }
 }
@@ -135,7 +133,7 @@ pub(crate) struct PathCell {
     quality: Mutex<Option<PathQuality>>,
     /// These copies from `quality` are read for each frame or hello.
     grade: AtomicU8,
-    needs_patience: AtomicBool,
+    patience_factor: AtomicU64,
 }
 
 #[derive(Debug)]
@@ -185,9 +183,9 @@ impl PathCell {
         }
     }
 
-    /// Multiplies the times after which the peer counts as silent.
+    /// See [`PathQuality::patience_factor`].
     pub fn patience_factor(&self) -> Nanos {
-        if self.needs_patience.load(Ordering::Relaxed) { PATIENCE_FACTOR } else { 1 }
+        self.patience_factor.load(Ordering::Relaxed).max(1)
     }
 
     pub fn limit(&self) -> u32 {

@@ -13,11 +13,11 @@ use super::rdma;
 use super::remnants::LabId;
 use super::{security, web};
 
+pub use twinrail_proto::rail::INTERNAL_PORT;
+
 /// The name of every lab's cluster.
 pub const CLUSTER: &str = "lab";
 pub const API_PORT: u16 = 7_400;
-/// Where machines of a cluster call each other.
-pub const INTERNAL_PORT: u16 = 7_402;
 pub const METRICS_PORT: u16 = 7_401;
 
 /// In a server's data folder: what its agent makes for its vHBAs.

@@ -23,5 +23,5 @@ mod tests;
 
 pub use culprits::{CONFIRM_AFTER, Culprits, lossy_ends, worse_than_best};
 pub use loss::{Loss, LossWindow};
-pub use rails::{RailPaths, Sample, TICK, TcpPort};
+pub use rails::{PROBES_PER_LEASE, RailPaths, Sample, TICK, TcpPort};
 pub use saturation::Saturation;

@@ -4,6 +4,8 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use twinrail_proto::domain::{Grade, PacketCounts, PathGrades, PathQuality, PathReading, Rail};
+use twinrail_proto::rail::INTERNAL_PORT;
+use twinrail_proto::rail::command::COMMAND_PORT;
 
 use super::loss::LossWindow;
 use super::port::PortJudge;
@@ -12,6 +14,8 @@ use crate::Moment;
 
 /// The interval between samples, which is also the timeout of a test connection. TCP retransmits only later.
 pub const TICK: Duration = Duration::from_millis(250);
+/// The routine test connections. A blocked port must be noticed well before a lease or a permit expires.
+pub const PROBES_PER_LEASE: u32 = 3;
 /// A path's delay is the shortest of this number of round trips, so that a busy CPU does not count.
 const ROUND_TRIPS: usize = 8;
 /// A path is slow if its round trip exceeds twice that of the other path by this much.
@@ -23,6 +27,15 @@ const TUNNEL_BLOCKED_AFTER: Duration = Duration::from_secs(5);
 pub enum TcpPort {
     Control,
     Disks,
+}
+
+impl TcpPort {
+    pub fn number(self) -> u16 {
+        match self {
+            Self::Control => INTERNAL_PORT,
+            Self::Disks => COMMAND_PORT,
+        }
+    }
 }
 
 /// One tick's measurements of one path.

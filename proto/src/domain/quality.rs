@@ -4,6 +4,9 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use crate::rail::command::COMMAND_PORT;
+use crate::rail::{INTERNAL_PORT, TUNNEL_PORT};
+
 /// From the best to the worst. Traffic uses the paths with the best grade.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Grade {
@@ -102,6 +105,15 @@ impl PathGrades {
         self.link.max(self.disk_port)
     }
 
+    /// The protocol, number and grade of each port.
+    pub fn ports(self) -> [(&'static str, u16, Grade); 3] {
+        [
+            ("TCP", INTERNAL_PORT, self.control_port),
+            ("TCP", COMMAND_PORT, self.disk_port),
+            ("UDP", TUNNEL_PORT, self.tunnel_port),
+        ]
+    }
+
     pub fn worst(self) -> Grade {
         self.for_control().max(self.disk_port).max(self.tunnel_port)
     }
@@ -116,6 +128,14 @@ pub struct PathQuality {
     pub round_trip: Option<Duration>,
     /// All paths to the peer lose packets steadily, so a short silence does not mean that the peer has failed.
     pub needs_patience: bool,
+}
+
+impl PathQuality {
+    /// Multiplies the times after which the peer counts as silent. With 50 % loss, twelve packets in a row are lost once
+    /// in 4,096.
+    pub fn patience_factor(self) -> u64 {
+        if self.needs_patience { 4 } else { 1 }
+    }
 }
 
 #[cfg(test)]

@@ -48,6 +48,9 @@ pub const MAX_MESSAGE: usize = HEADER_LENGTH + AUTH_LENGTH + RECORD_HEADER_LENGT
 
 pub const AUTH_LENGTH: usize = 24;
 
+/// The TCP port on which directors serve each other and the agents, on both rails.
+pub const INTERNAL_PORT: u16 = 7402;
+
 /// The UDP port of the udp rail.
 pub const UDP_RAIL_PORT: u16 = 7403;
 

@@ -9,8 +9,8 @@ use crate::text::NOTHING;
 /// The state of a path that is up.
 pub fn state(quality: Option<&PathQuality>) -> String {
     let grades = quality.map(read_path_grades).unwrap_or_default();
-    let ports = [("7402", grades.control_port), ("7404", grades.disk_port), ("7405", grades.tunnel_port)];
-    let blocked: Vec<&str> = ports.into_iter().filter(|(_, grade)| grade.is_fault()).map(|(port, _)| port).collect();
+    let blocked = grades.ports().into_iter().filter(|(_, _, grade)| grade.is_fault());
+    let blocked: Vec<String> = blocked.map(|(_, number, _)| number.to_string()).collect();
     match grades.worst() {
         Grade::Good => "up".to_owned(),
         Grade::Recovering => "recovering".to_owned(),

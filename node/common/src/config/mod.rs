@@ -29,12 +29,11 @@ pub use rail::{DatapathSetting, RailChoice, Transport, Verbs, VerbsRail, rail_ki
 pub use review::review;
 pub use security::{CipherSetting, DirectorSecurity, Mode, Protect, ServerSecurity};
 pub use server::{KnownDirector, ServerConfig, SocketMode, VhbaSettings};
+pub use twinrail_proto::rail::INTERNAL_PORT;
 pub use vm_user::VmUser;
 pub use webhook::WebhookConfig;
 use webhook::hide_urls;
 
-/// The TCP port on which directors serve each other and the agents, on both rails.
-pub const INTERNAL_PORT: u16 = 7402;
 pub const DIRECTOR_FILE: &str = "/etc/twinrail/director.toml";
 pub const SERVER_FILE: &str = "/etc/twinrail/server.toml";
 /// The size limit of a file, in bytes.

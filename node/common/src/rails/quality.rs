@@ -7,14 +7,8 @@ use std::time::Duration;
 
 use twinrail_datapath::{Machine, PeerPaths, begin_connection, discard_on_close};
 use twinrail_failover::Moment;
-use twinrail_failover::quality::{RailPaths, Sample, TcpPort};
+use twinrail_failover::quality::{PROBES_PER_LEASE, RailPaths, Sample, TcpPort};
 use twinrail_proto::domain::{PacketCounts, PathGrades, Rail, RailAddresses};
-use twinrail_proto::rail::command::COMMAND_PORT;
-
-use crate::config::INTERNAL_PORT;
-
-/// A blocked port must be noticed well before a lease or a permit expires.
-const PROBES_PER_LEASE: u32 = 3;
 
 pub struct RailMonitor {
     own: RailAddresses,
@@ -90,9 +84,5 @@ impl Peer {
 /// `None` if this machine cannot even try, which says nothing about the path. The connection ends with a reset, so the
 /// director's process never sees it.
 fn connect(from: IpAddr, to: IpAddr, port: TcpPort) -> Option<TcpStream> {
-    let number = match port {
-        TcpPort::Control => INTERNAL_PORT,
-        TcpPort::Disks => COMMAND_PORT,
-    };
-    begin_connection(Some(from), (to, number).into()).ok().filter(|stream| discard_on_close(stream).is_ok())
+    begin_connection(Some(from), (to, port.number()).into()).ok().filter(|stream| discard_on_close(stream).is_ok())
 }

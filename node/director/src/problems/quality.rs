@@ -3,27 +3,17 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use twinrail_common::config::INTERNAL_PORT;
 use twinrail_control::Impairment;
 use twinrail_proto::domain::Severity::Warning;
-use twinrail_proto::domain::{Grade, Name, PathGrades, Rail, ResourceKey, ResourceKind};
+use twinrail_proto::domain::{Name, PathGrades, Rail, ResourceKey, ResourceKind};
 use twinrail_proto::grpc::convert::resource_name;
 use twinrail_proto::grpc::v1::Reason;
-use twinrail_proto::rail::TUNNEL_PORT;
-use twinrail_proto::rail::command::COMMAND_PORT;
 
 use super::findings::{CLUSTER, Findings};
 use super::observed::{Observed, Path};
 
 /// More machines than this with the same fault on one rail point to the rail itself.
 const MAX_CULPRITS: usize = 2;
-
-type GradeOf = fn(&PathGrades) -> Grade;
-const PORTS: [(&str, u16, GradeOf); 3] = [
-    ("TCP", INTERNAL_PORT, |grades| grades.control_port),
-    ("TCP", COMMAND_PORT, |grades| grades.disk_port),
-    ("UDP", TUNNEL_PORT, |grades| grades.tunnel_port),
-];
 
 pub(super) fn check(observed: &Observed, findings: &mut Findings) {
     check_links(observed, findings);
@@ -43,9 +33,9 @@ fn check_links(observed: &Observed, findings: &mut Findings) {
 /// One firewall usually blocks several ports, or both rails.
 fn check_ports(observed: &Observed, findings: &mut Findings) {
     let mut blocked: BTreeMap<Culprit<'_>, Vec<String>> = BTreeMap::new();
-    for (protocol, number, grade_of) in PORTS {
+    for (index, (protocol, number, _)) in PathGrades::default().ports().into_iter().enumerate() {
         // A lossy link also makes some connections fail.
-        let is_bad = |grades: &PathGrades| grade_of(grades).is_fault() && !grades.link.is_fault();
+        let is_bad = |grades: &PathGrades| grades.ports()[index].2.is_fault() && !grades.link.is_fault();
         for rail in Rail::ALL {
             for culprit in culprits(observed, rail, is_bad) {
                 blocked.entry(culprit).or_default().push(format!("{protocol} port {number} on rail {rail}"));
@@ -150,6 +140,8 @@ fn network_of(impairment: &Impairment) -> Option<ResourceKey> {
 
 #[cfg(test)]
 mod tests {
+    use twinrail_proto::domain::Grade;
+
     use super::*;
 
     /// The texts for three directors and two servers, whose selected paths on rail A have these grades.

@@ -13,14 +13,14 @@ use twinrail_common::status::reason::texts;
 use twinrail_datapath::mtu_of_address;
 use twinrail_proto::domain::{Name, Rail, RailAddresses};
 use twinrail_proto::grpc::v1::Reason;
+use twinrail_proto::rail::UDP_RAIL_PORT;
+use twinrail_proto::rail::command::COMMAND_PORT;
 
 use super::cluster::other_directors;
 use super::findings::Status::{Error, Warning};
 use super::findings::{Findings, Status};
 use super::machine::{Configs, kernel_setting, run, run_line};
 
-const COMMAND_PORT: u16 = 7404;
-const HELLO_PORT: u16 = 7403;
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 /// A frame of 1500 bytes in the kernel datapath's tunnel over IPv4.
 const TUNNEL_MTU: u32 = 1554;
@@ -166,7 +166,7 @@ fn applications(findings: &mut Findings, server: &ServerConfig) {
 }
 
 fn own_ports(findings: &mut Findings, tcp: &[u16]) {
-    let ports = tcp.iter().map(|it| ("tcp", *it)).chain([("udp", HELLO_PORT)]);
+    let ports = tcp.iter().map(|it| ("tcp", *it)).chain([("udp", UDP_RAIL_PORT)]);
     let problems =
         ports.filter_map(|(protocol, port)| match run_line(&format!("ss -Hlnp --{protocol} sport = :{port}")) {
             Ok(sockets) => {
