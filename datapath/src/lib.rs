@@ -48,7 +48,7 @@ pub mod liveness;
 mod neighbours;
 mod outbox;
 mod parts;
-mod path_loss;
+pub mod path_loss;
 mod path_mtu;
 mod peer;
 mod periodic;
@@ -105,4 +105,4 @@ pub use twinrail_datapath_sys::{
     monotonic_ns, mtu_of_address, remove_moved_links, run_at_normal_priority,
 };
 pub use waiter::{Bell, Waiter};
-pub use way::{Detour, detour};
+pub use way::{Detour, detour, is_address_missing};

@@ -15,7 +15,7 @@ const ALERT_PROBE_INTERVAL: u32 = 2;
 const ALERT_FOR: Nanos = 5_000_000_000;
 
 #[derive(Debug, Default)]
-pub(crate) struct PathLoss {
+pub struct PathLoss {
     pub incoming: PacketCounts,
     /// `None` if the peer does not count.
     pub outgoing: Option<PacketCounts>,

@@ -1,4 +1,4 @@
-//! A check that a rail's packets leave by the device that has the rail's address.
+//! Checks that a device has a rail's address, and that the rail's packets leave by that device.
 
 use std::io;
 use std::net::IpAddr;
@@ -20,4 +20,10 @@ pub fn detour(from: IpAddr, to: IpAddr) -> io::Result<Option<Detour>> {
     let Ok(by) = device_towards(from, to) else { return Ok(None) };
     let same = interface_index(&own)? == by;
     if same { Ok(None) } else { Ok(Some(Detour { own, by: interface_name(by)? })) }
+}
+
+/// Whether no device has this address, as when a network manager waits for the link's carrier. A failed lookup does not
+/// count.
+pub fn is_address_missing(address: IpAddr) -> bool {
+    !address.is_loopback() && matches!(device_of_address(address), Ok(None))
 }

@@ -12,10 +12,9 @@ use tokio_stream::wrappers::ReceiverStream;
 use twinrail_common::config::{DirectorConfig, INTERNAL_PORT, rail_kinds, rails_config};
 use twinrail_common::link::prioritize;
 use twinrail_common::process::{signals, systemd};
-use twinrail_common::rails::route_check::is_missing;
 use twinrail_common::telemetry::metrics;
 use twinrail_datapath::auth::Keyring;
-use twinrail_datapath::{DirectorDatapath, StartError, listen_on_rail};
+use twinrail_datapath::{DirectorDatapath, StartError, is_address_missing, listen_on_rail};
 use twinrail_proto::domain::Rail;
 use twinrail_proto::rail::ClusterTag;
 use twinrail_storage::commands::rdma::DataPorts;
@@ -162,7 +161,7 @@ async fn listen(what: &'static str, address: SocketAddr, hint: &'static str) -> 
 
 /// One rail may lack its address, because network managers give none to a link without carrier.
 fn listen_internal(config: &DirectorConfig) -> Result<Vec<TcpListener>, DirectorError> {
-    let has_address = Rail::ALL.into_iter().any(|rail| !is_missing(config.rails.addresses().on(rail)));
+    let has_address = Rail::ALL.into_iter().any(|rail| !is_address_missing(config.rails.addresses().on(rail)));
     let mut listeners = Vec::new();
     for rail in Rail::ALL {
         let address = SocketAddr::new(config.rails.addresses().on(rail), INTERNAL_PORT);

@@ -91,9 +91,9 @@ pub(super) struct Ours {
 }
 
 impl ConnectorThread {
-    pub fn start(opener: Opener, connector: Connector) -> io::Result<Self> {
-        let exchange = Arc::clone(&connector.exchange);
-        let name = format!("connect-{}", connector.own);
+    pub fn start(opener: Opener, connector: Option<Connector>) -> io::Result<Self> {
+        let exchange = Arc::clone(&opener.exchange);
+        let name = format!("connect-{}", opener.address);
         let handle = std::thread::Builder::new().name(name).spawn(move || opener.supervise(connector))?;
         Ok(Self { exchange, handle: Some(handle) })
     }

@@ -22,6 +22,7 @@ use crate::arena::Memory;
 use crate::auth::Keyring;
 use crate::error::StartError;
 use crate::fast_map::FastMap;
+use crate::is_address_missing;
 use crate::rail::{RailEnds, RailSender};
 
 /// Messages of one receive, as on a udp rail.
@@ -41,7 +42,7 @@ pub(super) const INLINE: u32 = 192;
 pub(super) const REQUESTS: usize = (WINDOW + 2 * RESERVE) as usize;
 
 /// Opens a rail on this machine's address on it. `speaker`: the start and the authentication tags of its messages.
-/// `memory`: all that this machine's messages are ever in.
+/// `memory`: all that this machine's messages are ever in. If no device has the address yet, the rail opens later.
 pub fn open(
     address: IpAddr,
     port: u16,
@@ -64,7 +65,11 @@ pub fn open(
         receiver: Arc::default(),
         senders: Default::default(),
     };
-    let connector = opener.open()?;
+    let connector = match opener.open() {
+        Ok(connector) => Some(connector),
+        Err(_) if is_address_missing(address) => None,
+        Err(error) => return Err(error),
+    };
     let senders = opener.senders.clone().map(|state| {
         Box::new(SendEnd { exchange: Arc::clone(&exchange), state, posted: Vec::with_capacity(256) })
             as Box<dyn RailSender>
@@ -76,14 +81,14 @@ pub fn open(
 
 /// Opens, closes and reopens a rail's device and UDP socket.
 pub(super) struct Opener {
-    address: IpAddr,
+    pub address: IpAddr,
     udp_port: u16,
     speaker: (Header, Keyring),
     config: VerbsConfig,
     pages: Arc<Pages>,
     /// The rail's buffers, while the device does not own them.
     buffers: Vec<Buffer>,
-    exchange: Arc<Exchange>,
+    pub exchange: Arc<Exchange>,
     wait: Arc<Epoll>,
     receiver: Arc<Mutex<Option<VerbsReceiver>>>,
     senders: [Arc<Mutex<SendState>>; 2],
@@ -91,7 +96,8 @@ pub(super) struct Opener {
 
 impl Opener {
     /// Runs the connector until the rail is stopped, and reopens the rail after each failure.
-    pub fn supervise(mut self, mut connector: Connector) {
+    pub fn supervise(mut self, connector: Option<Connector>) {
+        let Some(mut connector) = connector.or_else(|| self.reopen()) else { return };
         while let Err(error) = connector.run() {
             tracing::error!(address = %self.address, %error, "an RDMA rail failed; reopening it");
             self.close(connector);
@@ -112,7 +118,7 @@ impl Opener {
             match self.open() {
                 Ok(connector) => return Some(connector),
                 Err(error) if attempts.is_power_of_two() => {
-                    tracing::warn!(error = &error as &dyn std::error::Error, attempts, "cannot reopen an RDMA rail");
+                    tracing::warn!(error = &error as &dyn std::error::Error, attempts, "cannot open an RDMA rail");
                 }
                 Err(_) => {}
             }

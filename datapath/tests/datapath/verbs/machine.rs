@@ -60,7 +60,7 @@ impl Machine {
     }
 
     pub fn with_slots(number: u8, device: &str, receives: u16, slots: u16) -> Self {
-        Self::open(number, device, (receives, slots), Keyring::default())
+        Self::open(address(number), device, (receives, slots), Keyring::default())
     }
 
     /// It takes connection messages only with an authentication tag, by the key that it has for this peer.
@@ -68,16 +68,16 @@ impl Machine {
         let keyring = Keyring::new(Policy { demands: Demands::Control, ..Policy::default() });
         let rails = |number| RailAddresses { a: address(number), b: address(number) };
         keyring.set(rails(number), [(rails(peer), RailKey([key; 32]))]);
-        Self::open(number, device, (128, 128), keyring)
+        Self::open(address(number), device, (128, 128), keyring)
     }
 
-    fn open(number: u8, device: &str, (receives, slots): (u16, u16), keyring: Keyring) -> Self {
+    pub fn open(address: IpAddr, device: &str, (receives, slots): (u16, u16), keyring: Keyring) -> Self {
         let config = VerbsConfig { device: Some(device.into()), receives, ..VerbsConfig::default() };
         let mut memory = Memory::new(config.buffers() + 2 * usize::from(slots));
         let RailEnds { receiver, senders } =
-            verbs::open(address(number), PORT, (header(Kind::Hello), keyring), &config, &mut memory).expect("a rail");
+            verbs::open(address, PORT, (header(Kind::Hello), keyring), &config, &mut memory).expect("a rail");
         Self {
-            address: address(number),
+            address,
             receiver,
             senders,
             arenas: [(); 2].map(|()| Arena::of(&mut memory, slots)),

@@ -1,10 +1,11 @@
-//! Recovery of a rail after its device is removed or its GID changes.
+//! Recovery of a rail after its device is removed, its GID changes, or its address comes late.
 
 use std::net::{Ipv6Addr, UdpSocket};
 use std::process::Command;
 use std::time::Duration;
 
 use twinrail_datapath::Cause;
+use twinrail_datapath::auth::Keyring;
 use twinrail_proto::rail::{Connection, Offer, QueuePairOffer};
 
 use super::machine::{Machine, PORT, address, connect, connection, devices, message, until};
@@ -86,6 +87,19 @@ fn a_rail_reopens_with_its_new_gid() {
     // The link-local address, and with it the GID, is derived from the MAC address.
     run("ip link set regid1 down; ip link set regid1 address 02:00:00:00:47:01; ip link set regid1 up");
     connect(&mut one, &mut other);
+}
+
+#[test]
+#[ignore = "needs RDMA devices: the guest runs it"]
+fn a_rail_that_starts_without_its_address_opens_later() {
+    let mut one = Machine::open([192, 0, 2, 1].into(), "late1", (64, 128), Keyring::default());
+    one.receive();
+    assert!(!one.send(1, address(2), &message(1, 4000), 0));
+    let _devices = Devices::add("late");
+    run("ip address add 192.0.2.1/32 dev lo");
+    connect(&mut one, &mut Machine::new(2, "late2", 64));
+    drop(one);
+    run("ip address delete 192.0.2.1/32 dev lo");
 }
 
 /// A peer repeats its offer with every hello until it notices that its GID has changed.

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::time::Duration;
 
-use twinrail_datapath::{Detour, detour, device_of_address};
+use twinrail_datapath::{Detour, detour, is_address_missing};
 use twinrail_proto::domain::{Name, Rail, RailAddresses};
 use twinrail_proto::grpc::v1::{Problem, Reason};
 
@@ -16,18 +16,13 @@ pub const CHECK_INTERVAL: Duration = Duration::from_secs(5);
 
 /// What is wrong with this machine's rail addresses, and with its routes to the directors.
 pub fn check(own: RailAddresses, directors: &BTreeMap<Name, RailAddresses>) -> Vec<Problem> {
-    let missing = Rail::ALL.into_iter().filter(|&rail| is_missing(own.on(rail))).map(|rail| {
+    let missing = Rail::ALL.into_iter().filter(|&rail| is_address_missing(own.on(rail))).map(|rail| {
         let text =
             format!("rail {rail}: no network device has the address {}. Add it, or correct `[rails]`", own.on(rail));
         problem(Reason::RailAddressMissing, text)
     });
     let misrouted = problems(own, directors, |from, to| detour(from, to).unwrap_or_default());
     missing.chain(misrouted.into_iter().map(|text| problem(Reason::RailMisrouted, text))).collect()
-}
-
-/// Whether no device has this address. A failed lookup is not a problem of the rails.
-pub fn is_missing(address: IpAddr) -> bool {
-    !address.is_loopback() && matches!(device_of_address(address), Ok(None))
 }
 
 /// One for each rail and device by which it leaves: it names the first director that is reached so.

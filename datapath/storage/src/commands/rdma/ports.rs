@@ -2,9 +2,9 @@ use std::io;
 use std::net::IpAddr;
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 
-use twinrail_datapath::StartError;
 use twinrail_datapath::rail::RailKind;
 use twinrail_datapath::rail::verbs::VerbsConfig;
+use twinrail_datapath::{StartError, is_address_missing};
 use twinrail_proto::domain::{Rail, RailAddresses};
 
 use super::{LocalPort, Transfer};
@@ -37,6 +37,7 @@ impl DataPorts {
             match LocalPort::find(address, &config) {
                 Ok(_) => {}
                 Err(error) if is_optional => tracing::warn!(%rail, %error, "cannot open RDMA; disk data use TCP"),
+                Err(_) if is_address_missing(address) => {}
                 Err(source) => return Err(StartError::OpenVerbs { address, source }),
             }
             Ok(Some(Arc::new(DataPort { address, config, is_optional, shared: Mutex::default() })))
