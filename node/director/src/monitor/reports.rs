@@ -128,13 +128,15 @@ pub fn server_reports(cluster: &Cluster, servers: &BTreeSet<Name>) -> BTreeMap<N
 fn server_report(cluster: &Cluster, state: &State, name: &Name) -> Option<ServerReport> {
     let problems = cluster.server_problems(&state.servers().get(name)?.value).into_iter();
     let report = |profile: &Profile| profile_report(cluster, state, &state.profiles()[&profile.name], name);
+    // The leader finds the culprit by comparing the paths of all machines.
+    let is_of_paths = |reason| matches!(reason, Reason::PathDown | Reason::PathDegraded);
     let paths = cluster.paths_of(name);
     let grades = |(director, rail, _): &(Name, Rail, bool)| {
         let quality = cluster.core().agents.path_quality(name, director, *rail)?;
         Some((director.clone(), *rail, read_path_grades(&quality)))
     };
     Some(ServerReport {
-        problems: problems.filter(|problem| problem.reason() != Reason::PathDown).map(Cause::from).collect(),
+        problems: problems.filter(|problem| !is_of_paths(problem.reason())).map(Cause::from).collect(),
         grades: paths.iter().filter_map(grades).collect(),
         paths,
         profiles: state.profiles_on(name).map(|profile| (profile.name.clone(), report(profile))).collect(),

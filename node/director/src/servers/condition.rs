@@ -7,7 +7,7 @@ use twinrail_common::status::qos::is_fault;
 use twinrail_common::status::reason::problem;
 use twinrail_datapath::Machine;
 use twinrail_proto::domain::{Name, Rail, ResourceKind, Server};
-use twinrail_proto::grpc::convert::{resource_name, write_rail};
+use twinrail_proto::grpc::convert::{read_path_grades, resource_name, write_rail};
 use twinrail_proto::grpc::v1::{Problem, Reason, ServerPath, ServerState};
 
 use crate::calls::cluster::Cluster;
@@ -38,11 +38,12 @@ impl Cluster {
     pub fn server_state(&self, Server { name: server, machine_id, .. }: &Server) -> ServerState {
         let core = self.core();
         let has_low_mtu = || core.agents.problems(server).iter().any(|it| it.reason() == Reason::PathMtuTooLow);
+        let has_bad_path = || has_low_mtu() || !self.bad_paths(server).is_empty();
         if machine_id.is_none() {
             ServerState::Unclaimed
         } else if !core.hears(server) {
             ServerState::Offline
-        } else if core.agents.attached(server) && self.paths_down(server).is_empty() && !has_low_mtu() {
+        } else if core.agents.attached(server) && self.paths_down(server).is_empty() && !has_bad_path() {
             ServerState::Online
         } else {
             ServerState::Degraded
@@ -106,9 +107,27 @@ impl Cluster {
     }
 
     fn path_problem(&self, server: &Name) -> Option<Problem> {
-        let down: Vec<String> =
-            self.paths_down(server).iter().map(|(director, rail)| format!("{director} on rail {rail}")).collect();
-        (!down.is_empty()).then(|| problem(Reason::PathDown, format!("no path to {}", down.join(", "))))
+        let list = |paths: Vec<(Name, Rail)>| {
+            let names: Vec<String> =
+                paths.iter().map(|(director, rail)| format!("{director} on rail {rail}")).collect();
+            (!names.is_empty()).then(|| names.join(", "))
+        };
+        if let Some(down) = list(self.paths_down(server)) {
+            return Some(problem(Reason::PathDown, format!("no path to {down}")));
+        }
+        let bad = list(self.bad_paths(server))?;
+        let text = format!("packets are lost, delayed or blocked on the path to {bad}: see `twinrail problem list`");
+        Some(problem(Reason::PathDegraded, text))
+    }
+
+    /// The paths that are up, but lose or delay packets or block a port.
+    fn bad_paths(&self, server: &Name) -> Vec<(Name, Rail)> {
+        let is_bad = |director: &Name, rail| {
+            let quality = self.core().agents.path_quality(server, director, rail);
+            quality.is_some_and(|quality| read_path_grades(&quality).worst().is_fault())
+        };
+        let bad = self.paths_of(server).into_iter().filter(|(director, rail, up)| *up && is_bad(director, *rail));
+        bad.map(|(director, rail, _)| (director, rail)).collect()
     }
 
     /// Paths to a director that is off are not the server's problem.
