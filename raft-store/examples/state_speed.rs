@@ -98,6 +98,7 @@ fn bindings(state: &State) -> Vec<Operation> {
                 expected: adapter.home.epoch,
                 to: Some(directors[home].clone()),
                 successors: vec![directors[(home + 1) % 3].clone(), directors[(home + 2) % 3].clone()],
+                fallbacks: Vec::new(),
             }
         });
         let homes = homes.collect();
@@ -117,6 +118,7 @@ fn failover(bench: &mut Bench) {
             expected: adapter.home.epoch,
             to: adapter.home.successors.first().cloned(),
             successors: adapter.home.successors[1..].to_vec(),
+            fallbacks: Vec::new(),
         })
         .collect();
     let count = moves.len();

@@ -238,9 +238,9 @@ pub(super) fn fresh(table: &mut LoadTable, piece: &Piece) -> Vec<Name> {
     names(table, &order)
 }
 
-/// Able directors come before the others, and then active directors before spares.
-fn rank(table: &LoadTable, piece: &Piece, director: Place) -> (bool, bool) {
-    (!piece.able.contains(director), !table.active.contains(director))
+/// Fallbacks come last. Of the others, able directors come first, and then active directors before spares.
+fn rank(table: &LoadTable, piece: &Piece, director: Place) -> (bool, bool, bool) {
+    (piece.fallbacks.contains(director), !piece.able.contains(director), !table.active.contains(director))
 }
 
 fn candidates(piece: &Piece) -> DirectorSet {

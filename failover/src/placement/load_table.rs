@@ -60,6 +60,8 @@ pub(super) struct Piece<'v> {
     pub able: DirectorSet,
     /// The directors that are listed as successors. Those that are not `able` come last.
     pub listed: DirectorSet,
+    /// The listed directors that cannot serve it at all.
+    pub fallbacks: DirectorSet,
     /// The director at which it is seated. `None` if it is lifted or has no home.
     pub home: Option<Place>,
 }
@@ -127,10 +129,11 @@ impl<'v> LoadTable<'v> {
         // A director that is recovering gets no adapters, but keeps those that it has.
         let able = usable & graded(best.max(Grade::Recovering));
         let ready = ready & graded(best);
-        let listed = if adapter.has_grace { self.keeping & network.meant } else { usable };
+        let serving = usable & graded(Grade::Poor);
+        let listed = if adapter.lists_fallbacks { self.keeping & network.meant } else { serving };
         let candidates = self.with_spares_last(ready, network.meant);
         let spares = if home.is_none() || candidates.is_empty() { DirectorSet::default() } else { ready - candidates };
-        Some(Piece { adapter, server, candidates, spares, able, listed, home })
+        Some(Piece { adapter, server, candidates, spares, able, listed, fallbacks: listed - serving, home })
     }
 
     fn number_of(&mut self, server: &'v Name) -> usize {
@@ -252,7 +255,13 @@ impl<'v> LoadTable<'v> {
     /// The change to the replicated state that records the piece's planned home.
     pub fn home_move(&self, piece: &Piece, successors: Vec<Name>) -> HomeMove {
         let to = piece.home.map(|it| self.name_of(it).clone());
-        HomeMove { adapter: piece.adapter.id, expected: piece.adapter.home.epoch, to, successors }
+        let fallbacks = self.fallbacks(piece, &successors);
+        HomeMove { adapter: piece.adapter.id, expected: piece.adapter.home.epoch, to, successors, fallbacks }
+    }
+
+    pub fn fallbacks(&self, piece: &Piece, successors: &[Name]) -> Vec<Name> {
+        let is_fallback = |name: &&Name| self.place_of(name).is_some_and(|place| piece.fallbacks.contains(place));
+        successors.iter().filter(is_fallback).cloned().collect()
     }
 
     pub fn has_moved(&self, piece: &Piece) -> bool {

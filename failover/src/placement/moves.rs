@@ -203,8 +203,9 @@ fn renewed_lists(table: &mut LoadTable, pieces: &[Piece]) -> Vec<HomeMove> {
     let mut renewed = Vec::new();
     let mut out_of_order = Vec::new();
     for piece in pieces {
+        let home = piece.adapter.home;
         match kept(table, piece) {
-            Some(list) if list == piece.adapter.home.successors => {}
+            Some(list) if list == home.successors && table.fallbacks(piece, &list) == home.fallbacks => {}
             Some(list) => renewed.push(table.home_move(piece, list)),
             None => {
                 table.forget_first_successor(piece);

@@ -63,8 +63,9 @@ pub struct AdapterView<'a> {
     pub traffic: TrafficState<'a>,
     /// The guaranteed bandwidth in Mb/s, or 0.
     pub guarantee: u32,
-    /// The adapter continues without a quorum, when its successors can no longer be updated.
-    pub has_grace: bool,
+    /// Its successors end with the directors that cannot serve now. An adapter needs them if it continues without a
+    /// quorum, when the list can no longer change.
+    pub lists_fallbacks: bool,
 }
 
 /// The directors that each server has a path to. A server without an entry is assumed to reach all directors.
@@ -80,7 +81,7 @@ impl<'a> AdapterView<'a> {
             home: adapter.home,
             traffic,
             guarantee,
-            has_grace: false,
+            lists_fallbacks: false,
         }
     }
 

@@ -151,7 +151,7 @@ fn plan(effects: &[v1::Effect]) -> Table {
 
 /// Formats a home and its successors: `d1 > d2, d3`.
 pub fn home(home: Option<&v1::Home>) -> String {
-    let Some(v1::Home { director, epoch: _, successors }) = home else { return NOTHING.to_owned() };
+    let Some(v1::Home { director, epoch: _, successors, fallbacks: _ }) = home else { return NOTHING.to_owned() };
     let successors: Vec<String> = successors.iter().map(|name| short(name)).collect();
     match successors.is_empty() {
         true => short(director),
@@ -191,7 +191,7 @@ mod tests {
     #[test]
     fn a_home_is_told_with_its_successors() {
         let successors = vec!["directors/d2".into(), "directors/d3".into()];
-        let it = v1::Home { director: "directors/d1".into(), epoch: 3, successors };
+        let it = v1::Home { director: "directors/d1".into(), epoch: 3, successors, fallbacks: Vec::new() };
         assert_eq!(home(Some(&it)), "d1 > d2, d3");
         assert_eq!(home(Some(&v1::Home::default())), "-");
         assert_eq!(home(None), "-");

@@ -10,7 +10,7 @@ use twinrail_proto::domain::{
     AdapterId, AdapterKind, AdminState, Director, DirectorId, DirectorRole, Grade, HomeMove, Name, Profile,
     ResourceKey, ResourceKind, San, TrafficState, UnixMillis, UplinkState,
 };
-use twinrail_raft_store::state::{Link, State, reservable};
+use twinrail_raft_store::state::{Link, State, Vocabulary, reservable};
 
 use crate::impairments::{Impairments, grades};
 
@@ -166,10 +166,10 @@ fn adapters_of<'s>(
     profile: &'s Profile,
     traffic: TrafficState<'s>,
 ) -> impl Iterator<Item = AdapterView<'s>> {
-    let has_grace = !state.grace_of(profile).is_none();
+    let lists_fallbacks = !state.grace_of(profile).is_none() && state.level() >= Vocabulary::RELEASE_0_5;
     profile.adapters().map(move |adapter| {
         let guarantee = state.enforced_policy(&adapter).map_or(0, |policy| policy.min_mbps);
-        AdapterView { has_grace, ..AdapterView::new(&adapter, traffic, guarantee) }
+        AdapterView { lists_fallbacks, ..AdapterView::new(&adapter, traffic, guarantee) }
     })
 }
 

@@ -78,9 +78,17 @@ pub struct Home {
     pub epoch: Epoch,
     /// Who takes over when the home dies, best first: what agents may switch to ahead of the commit.
     pub successors: Vec<Name>,
+    /// The successors that cannot serve now. They are listed last, because the list cannot change without a quorum.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub fallbacks: Vec<Name>,
 }
 
 impl Home {
+    /// The successors that can take over now.
+    pub fn fit_successors(&self) -> impl Iterator<Item = &Name> {
+        self.successors.iter().filter(|successor| !self.fallbacks.contains(successor))
+    }
+
     /// Whether the director is the home or one of the successors.
     pub fn has_candidate(&self, director: &Name) -> bool {
         self.director.as_ref() == Some(director) || self.successors.contains(director)

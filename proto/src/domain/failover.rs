@@ -33,6 +33,9 @@ pub struct HomeMove {
     pub expected: Epoch,
     pub to: Option<Name>,
     pub successors: Vec<Name>,
+    /// See [`Home::fallbacks`](super::Home::fallbacks).
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub fallbacks: Vec<Name>,
 }
 
 /// What happened in one failover, and when: `failovers/{name}`. All times are wall-clock times of the director that

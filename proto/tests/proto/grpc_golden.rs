@@ -17,7 +17,8 @@ fn rails() -> RailAddresses {
 }
 
 fn home() -> Home {
-    Home { director: Some(name("d1")), epoch: Epoch(3), successors: vec![name("d2"), name("d3")] }
+    let successors = vec![name("d2"), name("d3"), name("d4")];
+    Home { director: Some(name("d1")), epoch: Epoch(3), successors, fallbacks: vec![name("d4")] }
 }
 
 fn settings(vlan: VlanMode) -> VnicSettings {

@@ -57,7 +57,7 @@ impl Vocabulary {
     /// Claims on disks and addresses, permits for services, problems, tasks, descriptions, the quorum grace,
     /// restrictions of adapters, and the rotation of the CA.
     pub const RELEASE_0_4: Self = Self(14);
-    /// The volumes of mounts, and updates that keep a QoS policy's description.
+    /// The volumes of mounts, updates that keep a QoS policy's description, and fallbacks among successors.
     pub const RELEASE_0_5: Self = Self(15);
     pub const NEWEST: Self = Self::RELEASE_0_5;
 

@@ -26,6 +26,7 @@ fn the_vnics_of_a_server_go_to_different_homes_and_list_the_others() {
         expected: Epoch(0),
         to: Some(name(to)),
         successors: successors.map(name).to_vec(),
+        fallbacks: Vec::new(),
     });
     assert_eq!(moves, expected);
 }

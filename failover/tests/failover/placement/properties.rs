@@ -115,6 +115,23 @@ proptest! {
     }
 
     #[test]
+    fn fallbacks_come_last_and_are_exactly_the_successors_that_cannot_serve(mut world in world()) {
+        let refresh_with_fallbacks = |world: &World| {
+            let mut view = world.view();
+            view.adapters.iter_mut().for_each(|adapter| adapter.lists_fallbacks = true);
+            refresh(&view)
+        };
+        let plan = refresh_with_fallbacks(&world);
+        for step in plan.moves.iter().chain(&plan.successors) {
+            let Some(home) = &step.to else { continue };
+            let fit = step.successors.strip_suffix(&step.fallbacks[..]).expect("fallbacks come last");
+            check_successors(&world, &HomeMove { successors: fit.to_vec(), ..step.clone() }, home)?;
+        }
+        world.apply(&plan);
+        prop_assert!(refresh_with_fallbacks(&world).is_empty());
+    }
+
+    #[test]
     fn a_refresh_is_sticky(world in world()) {
         for it in refresh(&world.view()).moves {
             prop_assert!(!keeps(&world, world.adapter(it.adapter)), "moved without need: {:?}", it);

@@ -131,7 +131,7 @@ impl World {
 
     pub fn change(&mut self, moves: &[HomeMove]) {
         let index: BTreeMap<AdapterId, usize> = self.adapters.iter().enumerate().map(|(at, it)| (it.id, at)).collect();
-        for HomeMove { adapter, expected, to, successors } in moves {
+        for HomeMove { adapter, expected, to, successors, fallbacks } in moves {
             let home = &mut self.adapters[index[adapter]].home;
             assert_eq!(*expected, home.epoch, "the plan names the epoch that it saw");
             if *to != home.director {
@@ -139,6 +139,7 @@ impl World {
             }
             home.director = to.clone();
             home.successors = successors.clone();
+            home.fallbacks = fallbacks.clone();
         }
     }
 
@@ -199,7 +200,7 @@ impl Adapter {
             id: self.id,
             network: lan(&self.network),
             needs_uplink: true,
-            has_grace: false,
+            lists_fallbacks: false,
             home: &self.home,
             traffic,
             guarantee: self.guarantee,
@@ -267,6 +268,7 @@ fn adapter(directors: usize) -> impl Strategy<Value = Adapter> {
                 director: home.map(|it| name(format!("d{it}"))),
                 epoch: Epoch(epoch),
                 successors: successors.into_iter().map(|it| name(format!("d{it}"))).collect(),
+                fallbacks: Vec::new(),
             },
         },
     )

@@ -20,7 +20,7 @@ fn at(millis: i32) -> Option<Timestamp> {
 
 fn home(director: &str, successors: &[&str]) -> Option<v1::Home> {
     let successors = successors.iter().map(ToString::to_string).collect();
-    Some(v1::Home { director: director.into(), epoch: 4, successors })
+    Some(v1::Home { director: director.into(), epoch: 4, successors, fallbacks: Vec::new() })
 }
 
 #[test]

@@ -51,6 +51,7 @@ impl Bench {
             expected: it.home.epoch,
             to: Some(name("d1")),
             successors: vec![],
+            fallbacks: vec![],
         });
         self.apply(Operation::BindProfile { homes: homes.collect(), profile, server, if_match: None });
     }

@@ -113,7 +113,8 @@ mod tests {
     }
 
     fn profile() -> Profile {
-        let home = Home { director: Some(name("d1")), epoch: Epoch(3), successors: vec![name("d2")] };
+        let home =
+            Home { director: Some(name("d1")), epoch: Epoch(3), successors: vec![name("d2")], fallbacks: vec![] };
         let vnic = Vnic {
             name: name("eth0"),
             id: AdapterId(1),

@@ -28,7 +28,6 @@ impl Core {
     /// `sees` is whether this director is in the majority; a partitioned director considers all others dead. The caller
     /// must not hold the state lock.
     pub fn count_adapters(&self, sees: bool) -> AdapterCounts {
-        let troubles = self.control.troubles();
         let state = self.state.read();
         let (mut counts, mut homes) = (AdapterCounts::default(), BTreeMap::new());
         let bound = state.profiles().values().filter(|it| it.value.binding.is_some());
@@ -43,11 +42,7 @@ impl Core {
             let homeless = home.director.as_ref().is_none_or(|director| {
                 sees && *homes.entry((director, kind, network)).or_insert_with(|| is_no_home(director))
             });
-            // Directors whose port is down may be listed as a last resort.
-            let key = ResourceKey { kind, name: network.clone() };
-            let is_down =
-                |director| troubles.get(director).and_then(|ports| ports.get(&key)).is_some_and(Trouble::is_loss);
-            let last = !homeless && home.successors.iter().all(is_down) && ports > Some(1);
+            let last = !homeless && home.fit_successors().next().is_none() && ports > Some(1);
             counts.bound += 1;
             counts.without_home += u32::from(homeless);
             counts.without_successor += u32::from(last);

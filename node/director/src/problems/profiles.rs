@@ -1,10 +1,9 @@
 //! The problems of deployed profiles. An outage is attributed to its deepest known cause: a director before an uplink,
 //! an uplink before a session, and an adapter before the application that uses it.
 
-use twinrail_control::Impairment;
 use twinrail_proto::domain::Severity::{Critical, Info, Warning};
 use twinrail_proto::domain::{
-    Adapter, AdapterKind, Binding, BindingPhase, Grade, MoveState, Name, Profile, ResourceKey, ResourceKind,
+    Adapter, AdapterKind, Binding, BindingPhase, MoveState, Name, Profile, ResourceKey, ResourceKind,
 };
 use twinrail_proto::grpc::convert::{adapter_name, resource_name, write_move_problem};
 use twinrail_proto::grpc::v1::Reason;
@@ -91,9 +90,7 @@ impl Deployed<'_> {
     }
 
     fn check_successors(&self, state: &State, findings: &mut Findings) {
-        let has_successor =
-            |adapter: &Adapter<'_>| adapter.home.successors.iter().any(|name| self.could_serve(name, adapter));
-        for adapter in self.profile.adapters().filter(|adapter| !has_successor(adapter)) {
+        for adapter in self.profile.adapters().filter(|adapter| adapter.home.fit_successors().next().is_none()) {
             let uplinks = match adapter.kind {
                 AdapterKind::Vnic => state.lans().get(adapter.network).map(|lan| lan.value.uplinks.len()),
                 AdapterKind::Vhba => state.sans().get(adapter.network).map(|san| san.value.directors().count()),
@@ -103,18 +100,6 @@ impl Deployed<'_> {
                 findings.add(Warning, CLUSTER, Reason::NoSuccessor, text).affects_adapter(self.profile, &adapter);
             }
         }
-    }
-
-    /// Directors that cannot serve now may be listed as a last resort.
-    fn could_serve(&self, director: &Name, adapter: &Adapter<'_>) -> bool {
-        let uplink = self.observed.directors.get(director).and_then(|view| view.uplinks.get(&network_of(adapter)));
-        let is_blocked =
-            |impairment| self.observed.impairments.get(&(director.clone(), impairment)) == Some(&Grade::Blocked);
-        uplink.is_none_or(Option::is_none)
-            && !self.is_cut_off_from(director)
-            && !Impairment::affecting(adapter.kind, adapter.network, Some(&self.binding.server))
-                .into_iter()
-                .any(is_blocked)
     }
 
     fn is_served(&self, adapter: &Adapter<'_>) -> bool {

@@ -142,6 +142,7 @@ export function AdapterDetails({ adapter }: { adapter: Adapter }): JSX.Element {
           Server: ref(get("profiles", profileOf(name))?.binding?.server),
           Home: home?.director && <Home director={home.director} />,
           Successors: home?.successors.map(short).join(", "),
+          Fallbacks: home?.fallbacks.map(short).join(", "),
           ...settings,
           Sends: flowFact(traffic, traffic?.fromServer),
           Receives: flowFact(traffic, traffic?.toServer),

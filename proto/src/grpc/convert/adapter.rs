@@ -228,11 +228,13 @@ pub fn write_vhba(profile: &Name, vhba: &Vhba, modified: Revision) -> v1::Vhba {
 }
 
 fn write_home(home: &Home) -> v1::Home {
-    let Home { director, epoch, successors } = home;
+    let Home { director, epoch, successors: _, fallbacks } = home;
+    let director_name = |name| resource_name(ResourceKind::Director, name);
     v1::Home {
         director: reference(ResourceKind::Director, director.as_ref()),
         epoch: epoch.0,
-        successors: successors.iter().map(|name| resource_name(ResourceKind::Director, name)).collect(),
+        successors: home.fit_successors().map(director_name).collect(),
+        fallbacks: fallbacks.iter().map(director_name).collect(),
     }
 }
 

@@ -337,16 +337,18 @@ impl Described for Vhba {
     }
 }
 
-fn home_fields(Home { director, epoch, successors }: &Home) -> Vec<Field> {
+fn home_fields(home @ Home { director, epoch, successors: _, fallbacks }: &Home) -> Vec<Field> {
     let mut fields = Vec::new();
     match director {
         Some(director) => fields.push(field("home", format!("{director} (epoch {epoch})"))),
         None if *epoch > Epoch::default() => fields.push(field("home", format!("none (epoch {epoch})"))),
         None => {}
     }
-    if !successors.is_empty() {
-        let names: Vec<&str> = successors.iter().map(Name::as_str).collect();
-        fields.push(field("successors", names.join(", ")));
+    let successors: Vec<&str> = home.fit_successors().map(Name::as_str).collect();
+    for (label, names) in [("successors", successors), ("fallbacks", fallbacks.iter().map(Name::as_str).collect())] {
+        if !names.is_empty() {
+            fields.push(field(label, names.join(", ")));
+        }
     }
     fields
 }

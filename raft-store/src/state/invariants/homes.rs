@@ -23,6 +23,9 @@ fn check_adapter(state: &State, profile: &Profile, adapter: Adapter<'_>) -> Vec<
     if home.director.is_none() && !home.successors.is_empty() {
         problems.push(format!("{label} has successors and no home"));
     }
+    if !home.fallbacks.iter().all(|fallback| home.successors.contains(fallback)) {
+        problems.push(format!("{label} has a fallback that is not a successor"));
+    }
     if home.epoch == Epoch::default() && profile.binding.is_some() && home.director.is_some() {
         problems.push(format!("{label} has a home but no epoch"));
     }

@@ -63,20 +63,21 @@ pub(super) fn arrive(draft: &mut Draft<'_>, profile: &Name, homes: &[HomeMove]) 
 /// Clears the homes of a profile that becomes unbound. Every adapter's epoch grows by one.
 pub(super) fn leave(profile: &mut Profile) {
     for (_, home) in profile.homes_mut() {
-        *home = Home { director: None, epoch: home.epoch.next(), successors: Vec::new() };
+        *home = Home { epoch: home.epoch.next(), ..Home::default() };
     }
 }
 
 /// Clears an adapter's home. No director serves the adapter until a plan assigns a new one.
 pub(super) fn reset(home: &mut Home) {
     let epoch = if home.director.is_some() { home.epoch.next() } else { home.epoch };
-    *home = Home { director: None, epoch, successors: Vec::new() };
+    *home = Home { epoch, ..Home::default() };
 }
 
 /// Applies one move. An adapter without a home gets no successors, because there is no home to take over from.
 fn settle(home: &mut Home, step: &HomeMove) {
     home.director = step.to.clone();
     home.successors = if step.to.is_some() { step.successors.clone() } else { Vec::new() };
+    home.fallbacks = home.successors.iter().filter(|successor| step.fallbacks.contains(successor)).cloned().collect();
 }
 
 fn home_mut(profile: &mut Profile, id: AdapterId) -> Option<&mut Home> {
@@ -192,7 +193,10 @@ pub(super) fn drop_successors(
             .adapters()
             .map(|it| it.home.successors.iter().filter(|successor| !unwanted(&it, successor)).cloned().collect())
             .collect();
-        profile.homes_mut().zip(kept).for_each(|((_, home), kept)| home.successors = kept);
+        for ((_, home), kept) in profile.homes_mut().zip(kept) {
+            home.fallbacks.retain(|fallback| kept.contains(fallback));
+            home.successors = kept;
+        }
     }
     Ok(())
 }

@@ -173,7 +173,9 @@ fn visit_profile(profile: &mut Profile, visit: impl Fn(ResourceKind, &mut Name))
             visit(ResourceKind::Pool, pool);
         }
     }
-    profile.homes_mut().flat_map(|(_, home)| &mut home.successors).for_each(|it| visit(ResourceKind::Director, it));
+    for (_, home) in profile.homes_mut() {
+        home.successors.iter_mut().chain(&mut home.fallbacks).for_each(|name| visit(ResourceKind::Director, name));
+    }
 }
 
 fn visit_template(template: &mut Template, visit: impl Fn(ResourceKind, &mut Name)) {

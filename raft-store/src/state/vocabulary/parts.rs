@@ -245,7 +245,11 @@ levels! {
 
 // Failovers.
 levels! {
-    HomeMove { Self { adapter: _, expected: _, to: _, successors: _ } => RELEASE_0_1 }
+    HomeMove {
+        Self { adapter: _, expected: _, to: _, successors: _, fallbacks } => {
+            Vocabulary::RELEASE_0_5.when(!fallbacks.is_empty())
+        }
+    }
     FailoverReceipt {
         Self {
             name: _, cause, decided_by, last_seen: _, detected: _, decided: _, committed: _, moves, trace_id: _,

@@ -95,7 +95,7 @@ pub fn home_move(state: &State, profile: Option<&Name>, adapter: &str, home: &st
     let mut names = directors.split('>');
     let to = names.next().filter(|to| *to != "none").map(name);
     let expected = epoch.or(present).unwrap_or_default();
-    HomeMove { adapter, expected, to, successors: names.map(name).collect() }
+    HomeMove { adapter, expected, to, successors: names.map(name).collect(), fallbacks: Vec::new() }
 }
 
 /// A receipt as a planner would send it: what the state fills in is left wrong on purpose.

@@ -85,8 +85,7 @@ fn a_profile_in_its_grace_has_an_outage_only_if_something_else_fails() {
 
 #[test]
 fn a_fault_is_critical_only_if_a_profile_depends_on_it() {
-    let only_successor_cut = ["Warning cluster NoSuccessor a b", "Warning directors/d3 UplinkDown"];
-    assert_eq!(after(|observed| cut_san(observed, &["d3"])), only_successor_cut);
+    assert_eq!(after(|observed| cut_san(observed, &["d3"])), ["Warning directors/d3 UplinkDown"]);
     let servers_off = ["Critical servers/s1 ServerOffline a b", "Warning servers/s2 ServerOffline"];
     assert_eq!(after(|observed| observed.servers.clear()), servers_off);
     let dead = DirectorView { failure: Some(Cause::new(Reason::DirectorUnreachable, "")), ..Default::default() };

@@ -89,6 +89,7 @@ fn deploy(state: &mut State, profile: &str, number: u64) {
         expected: adapter.home.epoch,
         to: Some(name(&format!("d{}", 2 - number % 2))),
         successors: vec![name("d3")],
+        fallbacks: vec![],
     };
     let homes = state.profiles()[&name(profile)].value.adapters().map(home).collect();
     apply(state, Operation::BindProfile { profile: name(profile), server: name("s1"), homes, if_match: None });
