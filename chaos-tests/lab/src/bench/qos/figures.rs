@@ -1,4 +1,4 @@
-//! The measurements of the QoS benchmark. Once the neighbours have started, nothing here needs a working cluster.
+//! The measurements of the QoS benchmark. While the neighbours run, nothing here needs a working cluster.
 
 use std::path::Path;
 use std::process::Stdio;
@@ -12,12 +12,14 @@ use twinrail_proto::domain::Rail;
 use super::scene::{Adapters, GUARANTEES, LIMIT_MBPS, LINK_MBPS, MTU, Scene};
 use crate::bench::table::median;
 use crate::card::Card;
+use crate::cluster::Vnic;
 use crate::flow::{Flow, GREEDY};
 use crate::layout::LAN_HOST;
 use crate::links::Direction;
 use crate::measure::clock::milliseconds;
 use crate::meter::{Meter, Samples, record};
 use crate::scenario::eventually;
+use crate::storage::VHBA;
 use crate::{Lab, Segment};
 
 const STREAMS: usize = 8;
@@ -54,11 +56,22 @@ impl Figure {
 pub fn measure(lab: &mut Lab, scene: Scene, adapters: &Adapters) -> Result<Vec<Figure>> {
     // A SYN that is sent on the rail that was just cut would cost a second.
     sleep(SETTLE / 2);
-    match scene {
+    let before = sum_of_epochs(lab)?;
+    let mut figures = match scene {
         Scene::Limit => limits(lab, adapters),
         Scene::RailLoss | Scene::HomeLoss => recovery(lab, scene, adapters),
         _ => contention(lab, scene, adapters),
+    }?;
+    if scene != Scene::HomeLoss {
+        let changes = sum_of_epochs(lab).map_or(f64::INFINITY, |after| (after - before) as f64);
+        figures.push(Figure("changes of director".to_owned(), Target::AtMost(0.0), changes));
     }
+    Ok(figures)
+}
+
+fn sum_of_epochs(lab: &Lab) -> Result<u64> {
+    let cli = lab.any_cli()?;
+    cli.vnics()?.iter().map(Vnic::epoch).chain([cli.vhba(VHBA)?.epoch()]).sum()
 }
 
 /// The victim is idle, then stays below its guarantees, then takes all it can get.
