@@ -3,6 +3,7 @@
 //! deliberate bugs are found are the same for both.
 
 mod arguments;
+pub mod damage;
 pub mod history;
 pub mod linear;
 mod names;

@@ -4,7 +4,8 @@ use std::fmt::{self, Write as _};
 use std::path::Path;
 use std::time::SystemTime;
 
-use anyhow::Result;
+use anyhow::{Result, bail};
+use twinrail_harness::damage::{Damage, Direction, Manner, Traffic};
 
 use super::build::port;
 use super::{Lab, Namespace, Segment, shell};
@@ -18,65 +19,18 @@ pub struct PathFault {
     /// The machine whose cables are affected. `None` is the whole switch.
     pub machine: Option<String>,
     pub segments: Vec<Segment>,
-    pub traffic: Traffic,
-    pub manner: Manner,
-    pub direction: Direction,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, derive_more::Display)]
-pub enum Traffic {
-    #[display("all packets")]
-    All,
-    #[display("TCP")]
-    Tcp,
-    #[display("UDP")]
-    Udp,
-    #[display("multicast")]
-    Multicast,
-    #[display("large packets")]
-    Large,
-    #[display("port {_0}")]
-    Port(u16),
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, derive_more::Display)]
-pub enum Manner {
-    #[display("dropped")]
-    Drop,
-    /// By the machines' own firewalls, because a bridge cannot answer.
-    #[display("rejected")]
-    Reject,
-    #[display("{_0} % lost")]
-    Lose(u8),
-    #[display("dropped in every other second")]
-    Flap,
-}
-
-/// As the machine sees it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, derive_more::Display)]
-pub enum Direction {
-    #[display("both ways")]
-    Both,
-    #[display("incoming")]
-    Incoming,
-    #[display("outgoing")]
-    Outgoing,
+    pub damage: Damage,
 }
 
 impl PathFault {
     pub fn at(machine: &str, segments: &[Segment], traffic: Traffic, manner: Manner) -> Self {
-        Self {
-            machine: Some(machine.to_owned()),
-            segments: segments.to_vec(),
-            traffic,
-            manner,
-            direction: Direction::Both,
-        }
+        let damage = Damage { traffic, manner, direction: Direction::Both };
+        Self { machine: Some(machine.to_owned()), segments: segments.to_vec(), damage }
     }
 
     /// The nftables rules for packets that these expressions select.
     fn rules(&self, selectors: impl Iterator<Item = String>) -> Result<String> {
-        let matches = match self.traffic {
+        let matches = match self.damage.traffic {
             Traffic::All => vec![String::new()],
             Traffic::Tcp => vec!["meta l4proto tcp".to_owned()],
             Traffic::Udp => vec!["meta l4proto udp".to_owned()],
@@ -87,10 +41,11 @@ impl PathFault {
                 [format!("meta l4proto {{ tcp, udp }} th dport {port}"), format!("tcp sport {port}")].into()
             }
         };
-        let verdict = match self.manner {
+        let verdict = match self.damage.manner {
             Manner::Drop => "drop".to_owned(),
             Manner::Reject => "reject".to_owned(),
             Manner::Lose(percent) => format!("numgen random mod 100 < {percent} drop"),
+            Manner::Delay(_) => bail!("the lab cannot delay packets; the simulator can"),
             Manner::Flap => "jump flap".to_owned(),
         };
         let mut rules = String::new();
@@ -99,20 +54,14 @@ impl PathFault {
         }
         Ok(rules)
     }
-
-    /// Those of the two values that belong to the affected directions.
-    fn directions<T>(&self, incoming: T, outgoing: T) -> impl Iterator<Item = T> {
-        let incoming = (self.direction != Direction::Outgoing).then_some(incoming);
-        incoming.into_iter().chain((self.direction != Direction::Incoming).then_some(outgoing))
-    }
 }
 
 impl fmt::Display for PathFault {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { machine, segments, traffic, manner, direction } = self;
+        let Self { machine, segments, damage } = self;
         let segments: Vec<&str> = segments.iter().map(|segment| segment.bridge()).collect();
         let place = machine.as_deref().unwrap_or("switch");
-        write!(formatter, "{place} {}: {traffic} {manner}, {direction}", segments.join("+"))
+        write!(formatter, "{place} {}: {damage}", segments.join("+"))
     }
 }
 
@@ -121,18 +70,20 @@ impl Lab {
     pub fn impair(&self, fault: &PathFault) -> Result<()> {
         self.repair()?;
         let machines = fault.machine.clone().map_or_else(|| self.layout.directors_and_servers(), |name| vec![name]);
-        if fault.manner == Manner::Reject {
+        // A bridge cannot answer, so the machines' own firewalls reject.
+        if fault.damage.manner == Manner::Reject {
             let devices = fault.segments.iter().map(|segment| segment.device()).collect::<Vec<_>>().join(", ");
             let mut chains = String::new();
-            for (hook, key) in fault.directions(("input", "iifname"), ("output", "oifname")) {
+            for (hook, key) in fault.damage.direction.select(("input", "iifname"), ("output", "oifname")) {
                 chains += &chain(hook, &fault.rules([format!("{key} {{ {devices} }}")].into_iter())?);
             }
             return machines.iter().try_for_each(|name| replace_table(self.namespace(name)?, "inet", &chains));
         }
         let ports = machines.iter().flat_map(|name| fault.segments.iter().map(|segment| port(name, *segment)));
         let ports = ports.collect::<Vec<_>>().join(", ");
-        let rules = fault.rules(fault.directions("oifname", "iifname").map(|key| format!("{key} {{ {ports} }}")))?;
-        let flap = if fault.manner == Manner::Flap { flap_chain()? } else { String::new() };
+        let rules = fault
+            .rules(fault.damage.direction.select("oifname", "iifname").map(|key| format!("{key} {{ {ports} }}")))?;
+        let flap = if fault.damage.manner == Manner::Flap { flap_chain()? } else { String::new() };
         replace_table(&self.fabric, "bridge", &(flap + &chain("forward", &rules)))
     }
 

@@ -4,11 +4,12 @@
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
+use twinrail_harness::damage::{Manner, Traffic};
 use twinrail_lab::Segment::{self, Lan, San};
 use twinrail_lab::array::Array;
 use twinrail_lab::card::Card;
 use twinrail_lab::layout::LAN_HOST;
-use twinrail_lab::path_fault::{Manner, PathFault, Traffic};
+use twinrail_lab::path_fault::PathFault;
 use twinrail_lab::scenario::{Scenario, wait_until};
 use twinrail_lab::setting::lease;
 use twinrail_lab::storage::{PROFILE, TARGET, VHBA, add_array};

@@ -42,6 +42,8 @@ twinrail_harness::named! { Bug "bug" {
     GraceNotAwaited "grace-not-awaited" "a release completes when the quorum leases have ended, although directors have a grace",
     ServerLeaseForAll "server-lease-for-all" "one server's lease covers the vNICs of all servers",
     NewMachineAtOnce "new-machine-at-once" "a machine that takes a server's name gets its profiles without a release",
+    MeasurementsIgnored "measurements-ignored" "directors ignore lossy uplinks and blocked ports",
+    GradesIgnored "grades-ignored" "traffic uses any rail that is up",
 } }
 
 impl harness::Bug for Bug {

@@ -70,6 +70,8 @@ pub enum Event {
     Resumes {
         node: Node,
     },
+    /// All machines say hello, while paths are simulated in detail.
+    Hellos,
     Phase,
 }
 
@@ -176,21 +178,24 @@ impl Context {
     }
 
     pub fn pump(&mut self, from: Node, to: Node) {
-        match self.network.pump(from, to, self.now) {
-            Some(sent) => {
-                for (at, session, message) in sent {
-                    self.queue.push(at, Event::Deliver { from, to, session: Some(session), message });
-                }
-            }
-            None => self.queue.push(self.now + PUMP_AGAIN, Event::Pump { from, to }),
+        let (sent, others_wait) = self.network.pump(from, to, self.now);
+        for (at, session, message) in sent {
+            self.queue.push(at, Event::Deliver { from, to, session: Some(session), message });
+        }
+        if others_wait {
+            self.queue.push(self.now + PUMP_AGAIN, Event::Pump { from, to });
         }
     }
 
     pub fn enter_switch(&mut self, port: u8, adapter: AdapterId, mac: u64, frame: Option<Frame>) {
-        self.queue.push(self.now + LAN_DELAY, Event::AtSwitch { port, adapter, mac, frame });
+        if self.network.paths.as_mut().is_none_or(|paths| paths.passes_lan(Some(port), None, self.now)) {
+            self.queue.push(self.now + LAN_DELAY, Event::AtSwitch { port, adapter, mac, frame });
+        }
     }
 
     pub fn leave_switch(&mut self, port: u8, frame: Frame) {
-        self.queue.push(self.now + LAN_DELAY, Event::FromLan { port, frame });
+        if self.network.paths.as_mut().is_none_or(|paths| paths.passes_lan(None, Some(port), self.now)) {
+            self.queue.push(self.now + LAN_DELAY, Event::FromLan { port, frame });
+        }
     }
 }

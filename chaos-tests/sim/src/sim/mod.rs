@@ -14,6 +14,7 @@
 //!   spares:   a server loses its power in the calm; its protected profiles serve from a spare within a bound
 //!   failover: a home loses its power in the calm; its vNICs answer again within a bound
 //!   grace:    all directors but one lose their power in the calm; adapters and services continue
+//!   paths:    a cable, a switch or a port works badly in the calm; traffic leaves it within a bound
 //! ```
 //!
 //! The product's code makes all decisions: the control core, `failover`, and the replicated state with its snapshots.
@@ -23,6 +24,7 @@
 //!
 //! `make sim`, or `cargo run --release -p twinrail-sim --bin sim -- --help`.
 
+mod bad_path;
 pub mod bugs;
 mod client;
 mod clock;
@@ -39,6 +41,7 @@ mod network;
 mod new_machine;
 mod observation;
 pub mod params;
+mod paths;
 mod queue;
 mod quorum_loss;
 mod recovery;

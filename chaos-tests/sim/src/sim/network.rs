@@ -1,14 +1,16 @@
 //! The simulated networks: two rails between directors and servers, which can be cut in one or both directions, and a
 //! network for API clients. Datagrams may be lost, delayed, duplicated or reordered; streams deliver in order or break.
 //!
-//! Single hellos are not simulated, because they would be most of the work. A path's change becomes known after the
-//! time that hellos would need. As in the product, a path is up only while both directions work and both programs run.
+//! Only [`Paths`] simulates single hellos. Without it, a path's change becomes known after the time that hellos would
+//! need. As in the product, a path is up only while both directions work and both programs run.
 
 use std::collections::{BTreeMap, VecDeque};
 
+use twinrail_failover::quality::TcpPort;
 use twinrail_proto::domain::{Rail, Timing};
 
 use super::message::Message;
+use super::paths::{Paths, RETRANSMIT_AFTER};
 use super::queue::{MICRO, MILLI, Nanos};
 use super::rng::Rng;
 
@@ -64,6 +66,8 @@ struct Stream {
     session: u64,
     waiting: VecDeque<Message>,
     pumping: bool,
+    /// Until when the connection to each [`TcpPort`] waits for a retransmission.
+    stalled_until: [Nanos; 2],
     last: Nanos,
 }
 
@@ -71,10 +75,12 @@ struct Stream {
 pub struct Network {
     pub rng: Rng,
     pub weather: Weather,
+    /// Set while paths are simulated in detail.
+    pub paths: Option<Paths>,
     runs: [bool; MAX_NODES],
     /// How many faults cut each direction.
     cuts: [[[u8; 2]; MAX_NODES]; MAX_NODES],
-    paths: [[[Path; 2]; MAX_NODES]; MAX_NODES],
+    links: [[[Path; 2]; MAX_NODES]; MAX_NODES],
     streams: BTreeMap<(usize, usize), Stream>,
 }
 
@@ -85,13 +91,15 @@ impl Network {
             weather: Weather::default(),
             runs: [false; MAX_NODES],
             cuts: [[[0; 2]; MAX_NODES]; MAX_NODES],
-            paths: [[[Path::default(); 2]; MAX_NODES]; MAX_NODES],
+            paths: None,
+            links: [[[Path::default(); 2]; MAX_NODES]; MAX_NODES],
             streams: BTreeMap::new(),
         }
     }
 
     pub fn set_running(&mut self, node: Node, runs: bool, now: Nanos) {
         self.runs[node.slot()] = runs;
+        self.paths.iter_mut().for_each(|paths| paths.set_running(node, runs));
         self.refresh(now);
     }
 
@@ -108,7 +116,7 @@ impl Network {
                 for rail in 0..2 {
                     let open = self.cuts[one][other][rail] == 0 && self.cuts[other][one][rail] == 0;
                     let works = open && self.runs[one] && self.runs[other];
-                    let path = &mut self.paths[one][other][rail];
+                    let path = &mut self.links[one][other][rail];
                     if path.works != works {
                         *path = Path { works, since: now };
                     }
@@ -119,7 +127,10 @@ impl Network {
 
     /// Whether `at` believes that its path to `peer` is up, and since when it works or does not.
     pub fn perceives(&self, at: Node, peer: Node, rail: Rail, now: Nanos) -> (bool, Nanos) {
-        let Path { works, since } = self.paths[at.slot()][peer.slot()][rail.index()];
+        if let Some(paths) = &self.paths {
+            return paths.rails.state(at, peer, rail);
+        }
+        let Path { works, since } = self.links[at.slot()][peer.slot()][rail.index()];
         let up = if works { now >= since + UP_AFTER } else { since > 0 && now < since + DOWN_AFTER };
         (up, since)
     }
@@ -134,11 +145,23 @@ impl Network {
     }
 
     fn works(&self, one: Node, other: Node) -> bool {
-        self.paths[one.slot()][other.slot()].iter().any(|it| it.works)
+        self.links[one.slot()][other.slot()].iter().any(|it| it.works)
+    }
+
+    /// Whether the server receives the beacons that the director sends.
+    pub fn passes_beacons(&self, director: Node, server: Node, now: Nanos) -> bool {
+        let is_heard = |paths: &Paths| !paths.rails.best_for_frames(server, director, now).is_empty();
+        self.reaches(director, server) && self.paths.as_ref().is_none_or(is_heard)
     }
 
     /// When a datagram arrives: never, once, or twice.
     pub fn datagram(&mut self, from: Node, to: Node, now: Nanos) -> [Option<Nanos>; 2] {
+        let added = match (&mut self.paths, from, to) {
+            (Some(paths), Node::Director(_), Node::Director(_)) => paths.call(from, to, now),
+            (Some(paths), Node::Server(_), Node::Director(_)) => paths.frame(from, to, now),
+            _ => Some(0),
+        };
+        let Some(now) = added.map(|added| now + added) else { return [None, None] };
         let Weather { lost, doubled, delay } = self.weather;
         if !self.reaches(from, to) || self.rng.permille(lost) {
             return [None, None];
@@ -152,7 +175,8 @@ impl Network {
     pub fn frame(&mut self, from: Node, to: Node, now: Nanos) -> Option<Nanos> {
         let lost = !self.reaches(from, to) || self.rng.permille(self.weather.lost);
         let delay = self.usual_delay();
-        (!lost).then_some(now + delay)
+        let added = self.paths.as_mut().map_or(Some(0), |paths| paths.frame(from, to, now))?;
+        (!lost).then_some(now + delay + added)
     }
 
     pub fn session(&self, from: Node, to: Node) -> u64 {
@@ -190,21 +214,27 @@ impl Network {
         !std::mem::replace(&mut stream.pumping, true)
     }
 
-    /// What of a stream is on its way now: (when, session, message). None while nothing gets through: pump again later.
-    pub fn pump(&mut self, from: Node, to: Node, now: Nanos) -> Option<Vec<(Nanos, u64, Message)>> {
+    /// Returns the messages of a stream that set out now, as (when, session, message), and whether others still wait.
+    pub fn pump(&mut self, from: Node, to: Node, now: Nanos) -> (Vec<(Nanos, u64, Message)>, bool) {
         let works = self.works(from, to);
         let delay = self.usual_delay();
         let stream = self.streams.entry(pair(from, to)).or_default();
-        if !works && !stream.waiting.is_empty() {
-            return None;
-        }
-        stream.pumping = false;
         let mut sent = Vec::new();
-        for message in stream.waiting.drain(..) {
-            stream.last = (now + delay).max(stream.last + 1);
-            sent.push((stream.last, stream.session, message));
+        for message in if works { std::mem::take(&mut stream.waiting) } else { VecDeque::new() } {
+            let port = if matches!(message, Message::Disk(_)) { TcpPort::Disks } else { TcpPort::Control };
+            let stalled_until = &mut stream.stalled_until[port as usize];
+            if now >= *stalled_until {
+                if let Some(added) = self.paths.as_mut().map_or(Some(0), |paths| paths.segment(from, to, port, now)) {
+                    stream.last = (now + delay + added).max(stream.last + 1);
+                    sent.push((stream.last, stream.session, message));
+                    continue;
+                }
+                *stalled_until = now + RETRANSMIT_AFTER;
+            }
+            stream.waiting.push_back(message);
         }
-        Some(sent)
+        stream.pumping = !stream.waiting.is_empty();
+        (sent, stream.pumping)
     }
 
     fn usual_delay(&mut self) -> Nanos {

@@ -26,6 +26,8 @@ pub const QUARANTINE_SECONDS: u64 = 6;
 /// A quorum grace that ends during a fault, and one that outlasts the run, in seconds.
 pub const GRACES: [u32; 2] = [2, 3_600];
 
+pub const LAN: &str = "prod";
+pub const SAN: &str = "array";
 /// The application that every server defines.
 pub const SERVICE: &str = "service";
 
@@ -113,6 +115,11 @@ impl Params {
             _ => 0,
         };
         Self { grace: seconds.try_into().expect("a valid grace"), ..self }
+    }
+
+    /// Whether the grace outlasts the run.
+    pub fn has_long_grace(&self) -> bool {
+        self.grace.duration().as_secs() == u64::from(GRACES[1])
     }
 
     pub fn ordinary_servers(&self) -> u8 {

@@ -18,6 +18,7 @@ pub enum Stream {
     Servers = 8,
     Kernels = 9,
     Moves = 10,
+    Paths = 11,
 }
 
 const GOLDEN: u64 = 0x9e37_79b9_7f4a_7c15;

@@ -6,13 +6,14 @@ use std::collections::BTreeMap;
 use twinrail_harness::{self as harness, Simulator, spread, write_schedule};
 use twinrail_proto::domain::{AdapterId, AdminState, BindingPhase, Name, Profile, Vnic};
 
+use super::bad_path::damage_path;
 use super::bugs::Bug;
 use super::faults::{self, Fault};
 use super::invariants::{FAILOVER_BOUND, SERVES};
 use super::judge::Judge;
 use super::network::Node;
 use super::new_machine::replace_machine;
-use super::params::{FAILOVER_WITHIN, GRACES, HEAL_WITHIN, Params, SAFETY, WARM_UP};
+use super::params::{FAILOVER_WITHIN, HEAL_WITHIN, Params, SAFETY, WARM_UP};
 use super::queue::{MILLI, Nanos, SECOND};
 use super::quorum_loss::lose_quorum;
 use super::recovery::break_service;
@@ -29,6 +30,8 @@ const SETTLE: Nanos = 2 * SECOND;
 const CALM: Nanos = 2 * SECOND;
 /// Of a thousand worlds, in how many a minority stays dead.
 const DEAD_MINORITY: u64 = 300;
+/// The phase with a bad path takes longer than all others together. These seeds include every other choice.
+const BAD_PATH_EVERY: u64 = 3;
 
 pub type Options = harness::Options<Bug>;
 pub type Outcome = harness::Outcome<Figures>;
@@ -63,6 +66,8 @@ pub struct Figures {
     pub recovery: Option<Nanos>,
     /// How long it took until the last director served the adapters of the others.
     pub without_quorum: Option<Nanos>,
+    /// Whether a fault of a path was judged.
+    pub has_bad_path: bool,
 }
 
 impl Simulator for Sim {
@@ -83,7 +88,7 @@ impl Simulator for Sim {
         format!(
             "{} events per seed; recovery time: {}; vNIC failover time: {}; server replacement time: {}; \
              service recovery time: {}; failover time without a quorum: {}; \
-             {} moves ended; {} live moves completed; {} late announcements tolerated",
+             {} moves ended; {} live moves completed; {} faults of paths; {} late announcements tolerated",
             all.iter().map(|it| it.events).sum::<u64>() / all.len().max(1) as u64,
             spread(all.iter().filter_map(|it| it.healed)),
             spread(all.iter().filter_map(|it| it.failover)),
@@ -92,6 +97,7 @@ impl Simulator for Sim {
             spread(all.iter().filter_map(|it| it.without_quorum)),
             all.iter().map(|it| it.moves).sum::<usize>(),
             all.iter().map(|it| it.live_moves).sum::<usize>(),
+            all.iter().filter(|figures| figures.has_bad_path).count(),
             all.iter().map(|it| it.tolerated).sum::<u64>(),
         )
     }
@@ -103,6 +109,7 @@ fn run(options: &Options, judge: Judge) -> Outcome {
     let mut chance = Rng::new(options.seed ^ 0x5eed, Stream::Faults);
     let (mut healed, mut failover, mut replacement) = (None, None, None);
     let (mut recovery, mut without_quorum) = (None, None);
+    let mut has_bad_path = false;
     if world.run_until(WARM_UP + SAFETY) {
         let dead = chance.permille(DEAD_MINORITY).then(|| director(&mut chance, &world));
         healed = heal(&mut world, dead);
@@ -113,7 +120,7 @@ fn run(options: &Options, judge: Judge) -> Outcome {
         if healed.is_some() && dead.is_none() && world.run_until(world.ctx.now + CALM) {
             failover = fail_over(&mut world, &mut chance);
         }
-        let has_long_grace = world.ctx.params.grace.duration().as_secs() == u64::from(GRACES[1]);
+        let has_long_grace = world.ctx.params.has_long_grace();
         if healed.is_some() && dead.is_none() && has_long_grace && world.run_until(world.ctx.now + 2 * CALM) {
             without_quorum = lose_quorum(&mut world, &mut chance);
             healed = healed.filter(|_| heal(&mut world, None).is_some());
@@ -121,6 +128,9 @@ fn run(options: &Options, judge: Judge) -> Outcome {
         if healed.is_some() && world.ctx.params.services && world.ctx.params.spare_servers > 0 {
             free_spares(&mut world);
             recovery = world.run_until(world.ctx.now + 2 * CALM).then(|| break_service(&mut world)).flatten();
+        }
+        if healed.is_some() && dead.is_none() && options.seed.is_multiple_of(BAD_PATH_EVERY) {
+            has_bad_path = damage_path(&mut world, &mut Rng::new(options.seed, Stream::Paths));
         }
         if healed.is_some() && dead.is_none() && (has_long_grace || world.ctx.params.services) {
             replace_machine(&mut world, &mut chance);
@@ -145,6 +155,7 @@ fn run(options: &Options, judge: Judge) -> Outcome {
             replacement,
             recovery,
             without_quorum,
+            has_bad_path,
         },
     }
 }

@@ -79,7 +79,8 @@ struct Taken {
 
 /// A director's request sets out.
 pub fn send(connection: Connection, request: Request, ctx: &mut Context) {
-    ctx.queue.push(ctx.now + WIRE, Event::AtArray { connection, request });
+    let added = ctx.network.paths.as_mut().map_or(0, |paths| paths.request(connection.director, ctx.now));
+    ctx.queue.push(ctx.now + WIRE + added, Event::AtArray { connection, request });
 }
 
 impl Array {

@@ -29,13 +29,16 @@ const LATE: [(Bug, u64); 8] = [
 fn no_world_violates_an_invariant() -> Result<()> {
     let moves = AtomicUsize::new(0);
     let live_moves = AtomicUsize::new(0);
+    let bad_paths = AtomicUsize::new(0);
     in_parallel(1..=WORLDS, 2, |seed| {
         let outcome = SIM.run(&Options::seed(seed))?;
         assert_eq!(outcome.finding, None, "seed {seed}; `sim --seed {seed}` says more");
         moves.fetch_add(outcome.figures.moves, Ordering::Relaxed);
         live_moves.fetch_add(outcome.figures.live_moves, Ordering::Relaxed);
+        bad_paths.fetch_add(outcome.figures.has_bad_path.into(), Ordering::Relaxed);
         Ok(())
     })?;
+    assert!(bad_paths.into_inner() >= 5, "too few faults of paths were judged");
     assert!(moves.into_inner() >= 30, "too few moves ended");
     assert!(live_moves.into_inner() >= 10, "too few live moves completed");
     Ok(())

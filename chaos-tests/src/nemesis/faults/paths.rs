@@ -6,12 +6,11 @@ use anyhow::{Context, Result};
 use rand::SeedableRng;
 use rand::rngs::SmallRng;
 use rand::seq::IndexedRandom;
+use twinrail_harness::damage::{AVOIDED_WITHIN, Damage, Manner, Medium, Traffic};
 use twinrail_lab::Segment;
-use twinrail_lab::config::INTERNAL_PORT;
-use twinrail_lab::path_fault::{Direction, Manner, PathFault, Traffic};
+use twinrail_lab::path_fault::PathFault;
 use twinrail_lab::storage::VHBA;
-use twinrail_proto::rail::command::COMMAND_PORT;
-use twinrail_proto::rail::{TUNNEL_PORT, UDP_RAIL_PORT};
+use twinrail_proto::rail::TUNNEL_PORT;
 
 use super::outages::MAJORITY_DOWN;
 use super::{Fault, Interruption, Struck};
@@ -20,11 +19,6 @@ use crate::nemesis::stage::{CARD_SERVERS, DISK_SERVER};
 
 pub const ALL: [Fault; 2] = [BAD_RAIL, BAD_UPLINK];
 pub const MINIMUM_HOLD: Duration = Duration::from_secs(21);
-const LOSSY_RAIL_AVOIDED_WITHIN: Duration = Duration::from_secs(3);
-const AVOIDED_WITHIN: Duration = Duration::from_secs(15);
-
-const LOSS_PERCENTS: [u8; 5] = [2, 5, 10, 20, 50];
-const PORTS: [u16; 4] = [INTERNAL_PORT, UDP_RAIL_PORT, COMMAND_PORT, TUNNEL_PORT];
 
 pub const BAD_RAIL: Fault = Fault {
     name: "bad-rail",
@@ -75,13 +69,9 @@ pub struct Detour {
 }
 
 fn struck(fault: &PathFault, combined: Option<Struck>) -> Struck {
-    let is_lossy_rail = matches!(
-        (&fault.segments[..], fault.traffic, fault.manner),
-        ([Segment::Rail(_)], Traffic::All, Manner::Lose(5..) | Manner::Drop)
-    );
-    let within = if is_lossy_rail && combined.is_none() { LOSSY_RAIL_AVOIDED_WITHIN } else { AVOIDED_WITHIN };
+    let within = if combined.is_none() { fault.damage.avoided_within(medium(&fault.segments)) } else { AVOIDED_WITHIN };
     // Beacons fall back to unicast, and only servers with vNICs use the tunnel. One director cannot compare paths.
-    let is_listed = !matches!(fault.traffic, Traffic::Multicast | Traffic::Port(TUNNEL_PORT))
+    let is_listed = !matches!(fault.damage.traffic, Traffic::Multicast | Traffic::Port(TUNNEL_PORT))
         && combined.as_ref().is_none_or(|other| other.away.is_empty());
     let culprit = match &fault.machine {
         Some(name) if name.starts_with('d') => format!("directors/{name}"),
@@ -96,41 +86,22 @@ fn struck(fault: &PathFault, combined: Option<Struck>) -> Struck {
 }
 
 fn draw(places: &[(Option<&str>, Vec<Segment>)], step: &Step) -> Result<PathFault> {
-    let kinds = [Traffic::All, Traffic::Tcp, Traffic::Udp, Traffic::Multicast, Traffic::Large];
     let mut faults = Vec::new();
     for (machine, segments) in places {
-        // Each packet that enters a switch also leaves it.
-        let directions = [Direction::Incoming, Direction::Outgoing, Direction::Both];
-        let directions = if machine.is_some() { &directions[..] } else { &directions[..1] };
-        for traffic in kinds.into_iter().chain(PORTS.map(Traffic::Port)) {
-            for manner in
-                [Manner::Drop, Manner::Reject, Manner::Flap].into_iter().chain(LOSS_PERCENTS.map(Manner::Lose))
-            {
-                let fault = |&direction| PathFault {
-                    machine: machine.map(str::to_owned),
-                    segments: segments.clone(),
-                    traffic,
-                    manner,
-                    direction,
-                };
-                faults.extend(directions.iter().map(fault).filter(is_promised));
-            }
+        for damage in Damage::avoidable(medium(segments), machine.is_none()) {
+            faults.push(PathFault { machine: machine.map(str::to_owned), segments: segments.clone(), damage });
         }
     }
+    // That would need netem, which not every kernel has.
+    faults.retain(|fault| !matches!(fault.damage.manner, Manner::Delay(_)));
     faults.choose(&mut SmallRng::seed_from_u64(step.draw)).cloned().context("no fault fits these places")
 }
 
-/// Whether Twinrail must avoid the fault in time. "Limits" in docs/how-to/bad-paths.md explains the others.
-fn is_promised(fault: &PathFault) -> bool {
-    use Manner::{Drop, Flap, Lose, Reject};
-    use Traffic::{All, Large, Multicast, Port, Tcp, Udp};
-    match (&fault.segments[..], fault.traffic, fault.manner) {
-        ([Segment::Rail(_)], All | Udp | Multicast | Port(UDP_RAIL_PORT), _) => true,
-        ([Segment::Rail(_)], Port(TUNNEL_PORT), manner) => matches!(manner, Drop | Reject),
-        ([Segment::Rail(_)], Tcp | Port(_) | Large, manner) => matches!(manner, Drop | Reject | Flap | Lose(20..)),
-        ([Segment::Lan], All | Large, Drop | Flap | Lose(10..)) => true,
-        ([Segment::San], All | Large, Flap | Lose(10..)) | ([Segment::San], All | Tcp, Drop | Reject) => true,
-        ([_, _], Port(COMMAND_PORT), Drop | Reject) => true,
-        _ => false,
+fn medium(segments: &[Segment]) -> Medium {
+    match segments {
+        [Segment::Lan] => Medium::Lan,
+        [Segment::San] => Medium::San,
+        [_] => Medium::OneRail,
+        _ => Medium::BothRails,
     }
 }

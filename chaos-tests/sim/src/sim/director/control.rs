@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 
 use twinrail_control::{
-    Change, Control, Effect, Event, Job, Leadership, Losses, LostServers, Member, Now, Path, Peer, Store,
+    Change, Control, Effect, Event, Job, Leadership, Losses, LostServers, Measurements, Member, Now, Path, Peer, Store,
 };
 use twinrail_failover::release::{Complete, Releasing};
 use twinrail_proto::domain::{Name, Rail, ResourceKind, Timing, UplinkState};
@@ -96,6 +96,16 @@ impl Director {
     pub(super) fn tell_members(&mut self, ctx: &mut Context) {
         let members = ctx.names.directors.iter().map(|it| (it.clone(), Member { votes: true, store: Store::Current }));
         self.control(Event::Members(members.collect()), ctx);
+    }
+
+    pub fn on_measured(&mut self, measurements: Measurements, ctx: &mut Context) {
+        if !ctx.has(Bug::MeasurementsIgnored) {
+            self.control(Event::Measured(measurements), ctx);
+        }
+    }
+
+    pub fn blames_an_uplink(&self) -> bool {
+        self.driver.core.impairments().values().any(|grade| grade.is_fault())
     }
 
     pub(super) fn tick_control(&mut self, ctx: &mut Context) {

@@ -51,6 +51,10 @@ impl Leases {
 }
 
 impl Director {
+    pub fn has_quorum_lease(&self, ctx: &Context) -> bool {
+        self.lease.has_quorum_lease(self.now(ctx))
+    }
+
     /// Whether the vNIC's frames may go out now.
     pub(super) fn may_carry(&self, vnic: AdapterId, ctx: &Context) -> bool {
         let now = self.now(ctx);

@@ -36,6 +36,7 @@ pub const REPLACEMENT_BOUND: &str = "replacement-bound";
 pub const RECOVERY_BOUND: &str = "recovery-bound";
 pub const GRACE_BOUND: &str = "grace-bound";
 pub const ONE_MACHINE: &str = "one-machine";
+pub const WORKING_PATH: &str = "uses-working-path";
 
 pub trait Invariant {
     fn observe(&mut self, at: Nanos, observation: &Observation<'_>) -> Result<(), String>;
@@ -97,7 +98,7 @@ pub fn named(name: &str) -> anyhow::Result<&'static str> {
     let names: Vec<&'static str> = ALL
         .iter()
         .map(|it| it.0)
-        .chain([SERVES, FAILOVER_BOUND, REPLACEMENT_BOUND, RECOVERY_BOUND, GRACE_BOUND, ONE_MACHINE])
+        .chain([SERVES, FAILOVER_BOUND, REPLACEMENT_BOUND, RECOVERY_BOUND, GRACE_BOUND, ONE_MACHINE, WORKING_PATH])
         .collect();
     harness::find("invariant", name, &names, |it| it)
 }

@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use twinrail_failover::ahead::{HOME, RETURN_AFTER, choose};
-use twinrail_proto::domain::Epoch;
+use twinrail_proto::domain::{AdapterId, Epoch};
 
 use super::Server;
 use crate::sim::bugs::Bug;
@@ -67,7 +67,7 @@ impl Server {
     pub(super) fn hear_beacons(&mut self, ctx: &Context) {
         for director in (0..ctx.params.directors).filter(|it| ctx.params.switches_ahead(self.me, *it)) {
             let sent = ctx.now < ctx.beacons_until[usize::from(director)];
-            let reaches = ctx.network.reaches(Node::Director(director), Node::Server(self.me));
+            let reaches = ctx.network.passes_beacons(Node::Director(director), Node::Server(self.me), ctx.now);
             let beacons = &mut self.beacons[usize::from(director)];
             if sent && reaches && !self.rng.permille(ctx.network.weather.lost) {
                 *beacons = Some(Beacons { first: beacons.map_or(ctx.now, |it| it.first), last: ctx.now });
@@ -77,12 +77,16 @@ impl Server {
     }
 
     /// A home that does not support switching ahead counts as alive, so the server waits for the commit.
-    pub(super) fn heard_for(&self, choice: &Choice, ctx: &Context) -> Vec<Option<Duration>> {
+    pub(super) fn heard_for(&self, adapter: AdapterId, choice: &Choice, ctx: &Context) -> Vec<Option<Duration>> {
+        let name = |director: u8| &ctx.names.directors[usize::from(director)];
+        let candidates = Vec::from_iter(choice.candidates.iter().copied().map(name));
+        let avoided = self.consents.avoided(adapter, &candidates, self.clock.moment(ctx.now));
         let heard_for = |&director: &u8| {
             if !ctx.params.switches_ahead(self.me, director) {
                 return Some(RETURN_AFTER);
             }
-            let Beacons { first, last } = self.beacons[usize::from(director)]?;
+            let Beacons { first, last } =
+                self.beacons[usize::from(director)].filter(|_| !avoided.contains(name(director)))?;
             let heard_for = Duration::from_nanos(last - first);
             Some(if ctx.has(Bug::NoReturn) { heard_for.min(RETURN_AFTER / 2) } else { heard_for })
         };

@@ -100,7 +100,7 @@ impl Server {
         let steers = ctx.params.user_space_switches || ctx.params.has_kernel(self.node());
         let Some(choice) = vnic.choice.as_mut().filter(|_| steers) else { return };
         let before = choice.chosen;
-        choice.choose(&self.heard_for(choice, ctx), ctx.now);
+        choice.choose(&self.heard_for(adapter, choice, ctx), ctx.now);
         if choice.chosen != before {
             ctx.observe(&Observation::Chose { server: self.me, adapter, epoch: choice.epoch, director: choice.chosen });
         }

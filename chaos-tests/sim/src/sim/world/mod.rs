@@ -2,6 +2,7 @@
 //! same seed gives the same world, bit for bit.
 
 mod injection;
+mod measuring;
 mod setup;
 
 use std::collections::BTreeMap;
@@ -178,6 +179,7 @@ impl World {
             Event::FaultBegins(number) => self.fault_begins(number),
             Event::FaultEnds(number) => self.fault_ends(number),
             Event::Resumes { node } => self.resume(node),
+            Event::Hellos => self.say_hellos(),
             Event::Phase => {}
         }
     }

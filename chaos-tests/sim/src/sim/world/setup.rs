@@ -13,7 +13,7 @@ use crate::sim::client::{REGISTERS, register, set_grace, vnic_name, vnic_spec};
 use crate::sim::consensus::{Durable, Log, Snapshot};
 use crate::sim::context::Names;
 use crate::sim::director::encode;
-use crate::sim::params::{Params, SERVER_LOST_AFTER, SERVICE};
+use crate::sim::params::{LAN, Params, SAN, SERVER_LOST_AFTER, SERVICE};
 use crate::sim::queue::MILLI;
 
 /// So many MACs beyond those that the profiles need: few, so that they are soon used again.
@@ -51,7 +51,7 @@ fn operations(params: &Params, names: &Names) -> Vec<Operation> {
     operations.extend((0u8..).zip(&names.servers).map(|(it, name)| Operation::CreateServer(server(it, name, params))));
     let uplinks: BTreeMap<Name, String> = names.directors.iter().map(|it| (it.clone(), "lan0".to_owned())).collect();
     operations.push(Operation::CreateLan(Lan {
-        name: name("prod"),
+        name: name(LAN),
         uplinks,
         port_mbps: None,
         limits: Default::default(),
@@ -59,7 +59,7 @@ fn operations(params: &Params, names: &Names) -> Vec<Operation> {
     }));
     let port: SanPort = "iscsi://192.0.2.7:3260/iqn.2026-11.net.example:array".parse().expect("a port");
     let uplinks: BTreeMap<Name, SanPort> = names.directors.iter().map(|it| (it.clone(), port.clone())).collect();
-    operations.push(Operation::CreateSan(SanSpec::plain(name("array"), uplinks)));
+    operations.push(Operation::CreateSan(SanSpec::plain(name(SAN), uplinks)));
     let macs = u64::from(params.profiles) + SPARE_MACS;
     operations.push(pool(params, "macs", PoolRanges::Mac(vec![(mac(1), mac(macs))])));
     let wwns = 2 * u64::from(params.profiles);
@@ -148,8 +148,7 @@ fn pool(params: &Params, of: &str, ranges: PoolRanges) -> Operation {
 
 /// The first two have a disk, too. All but the third ask for a spare, if the world has any.
 fn profile_spec(number: u8, params: &Params) -> ProfileSpec {
-    let vhba =
-        VhbaSpec { san: name("array"), qos: None, wwn: WwnSource::Pool(name("wwns")), luns: LunChoice::default() };
+    let vhba = VhbaSpec { san: name(SAN), qos: None, wwn: WwnSource::Pool(name("wwns")), luns: LunChoice::default() };
     let vhbas = if number < 2 { BTreeMap::from([(name(&format!("h{number}")), vhba)]) } else { BTreeMap::new() };
     let on_server_loss = if params.spare_servers > 0 && number != 2 { OnServerLoss::Spare } else { OnServerLoss::Stay };
     let service = (params.services && number != 1).then(|| name(SERVICE));
