@@ -146,7 +146,7 @@ impl Client {
 
     fn retry(&mut self, ctx: &mut Context) {
         let Some(mut it) = self.under_way.take() else { return };
-        if it.tries >= TRIES {
+        if it.tries >= TRIES && !replaces_machine(&it.call.intent) {
             let number = it.call.number;
             if let Intent::SetDrained { .. } = it.call.intent
                 && !self.meddles
@@ -237,6 +237,15 @@ impl Client {
             _ => Intent::SetDrained { director, drained: false },
         }
     }
+}
+
+/// The operator repeats each step of that procedure until a director answers.
+fn replaces_machine(intent: &Intent) -> bool {
+    use Operation::{AttachServer, ConfirmOff, ForgetMachine, UpdateServer};
+    matches!(
+        intent,
+        Intent::Apply(ForgetMachine { .. } | AttachServer { .. } | UpdateServer { .. } | ConfirmOff { .. })
+    )
 }
 
 /// Of a profile's only vNIC: a server has no two devices of one name.

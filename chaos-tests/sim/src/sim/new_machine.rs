@@ -34,14 +34,15 @@ pub fn replace_machine(world: &mut World, chance: &mut Rng) {
     }
 }
 
-/// The first profile has a disk, and a protected service or a grace if its world has them.
+/// The first profile has a disk, and a protected service or a grace if its world has them. A client may have
+/// created it again without the disk.
 fn victim(world: &World) -> Option<(Profile, Server)> {
     let state = &world.newest().state;
     let profile = &state.profiles().values().next()?.value;
     let binding = profile.binding.as_ref().filter(|binding| binding.phase == BindingPhase::Active)?;
     let params = &world.ctx.params;
     let has_other_homes = params.directors >= 3 && params.directors - params.witnesses >= 2;
-    (has_other_homes && binding.target().is_none())
+    (has_other_homes && binding.target().is_none() && !profile.vhbas.is_empty())
         .then(|| (profile.clone(), state.servers()[&binding.server].value.clone()))
 }
 
