@@ -197,6 +197,9 @@ fn serves(world: &World, since: Nanos) -> Result<(), String> {
     if let Some(client) = world.clients.iter().rev().skip(1).find(|it| it.wrote <= since) {
         return Err(format!("{} has completed no write", client.node()));
     }
+    if let Some(order) = world.clients[0].orders.last() {
+        return Err(format!("the operator has not completed {order:?}"));
+    }
     let mut directors = world.newest().state.directors().values();
     if let Some(it) = directors.find(|it| it.value.admin_state == AdminState::Drained) {
         return Err(format!("{} is still drained", it.value.name));
@@ -292,15 +295,17 @@ fn settle(world: &mut World) {
         return;
     }
     world.clients.iter_mut().for_each(|it| it.rests = true);
-    if !world.run_until(world.ctx.now + SETTLE) {
-        return;
+    let states = |world: &World| -> Vec<(u64, u64)> {
+        world.directors.iter().filter(|it| it.runs).map(|it| (it.applied, it.hash())).collect()
+    };
+    // The leader may have committed a decision of its own a moment before the first look.
+    for wait in [SETTLE, LOOK_EVERY] {
+        if !world.run_until(world.ctx.now + wait) || states(world).windows(2).all(|pair| pair[0] == pair[1]) {
+            return;
+        }
     }
-    let running: Vec<(u64, u64)> =
-        world.directors.iter().filter(|it| it.runs).map(|it| (it.applied, it.hash())).collect();
-    if running.iter().any(|it| *it != running[0]) {
-        let detail = format!("final (index, hash) differs between running directors: {running:x?}");
-        world.ctx.judge.found(world.ctx.now, "convergence", detail);
-    }
+    let detail = format!("final (index, hash) differs between running directors: {:x?}", states(world));
+    world.ctx.judge.found(world.ctx.now, "convergence", detail);
 }
 
 #[cfg(test)]
