@@ -4,13 +4,20 @@ use anyhow::Result;
 use clap::Args;
 
 use super::layout::RailFamily;
+use super::storage::add_array;
 use super::{Lab, Layout};
+
+/// Its number and its size in MiB.
+const LUN: (u16, u64) = (1, 256);
 
 #[derive(Debug, Args)]
 pub struct UpOptions {
     /// Start twinrail on every director and server. By default only the network and the LAN host's services are set up.
     #[arg(long)]
     cluster: bool,
+    /// Add an iSCSI array, and the undeployed profile db-1, whose vHBA has a blank LUN there.
+    #[arg(long, requires = "cluster")]
+    san: bool,
     /// Ordinary hardware: MTU 1500, no tunnel offload, finite switch queues, IGMP and MLD snooping.
     #[arg(long)]
     plain: bool,
@@ -30,10 +37,12 @@ pub fn run(options: &UpOptions) -> Result<()> {
     let layout = if options.ipoib { layout.ipoib() } else { layout };
     let rail_family = if options.ipv6 { RailFamily::V6 } else { RailFamily::V4 };
     let rail_mtu = options.rail_mtu.unwrap_or(layout.rail_mtu);
-    let mut lab = Lab::build(Layout { rail_mtu, rail_family, separate_cas: true, ..layout })?;
+    let layout = if options.san { layout.with_loop_devices() } else { layout };
+    let mut lab = Lab::build(Layout { rail_mtu, rail_family, san: options.san, separate_cas: true, ..layout })?;
     if options.cluster {
         lab.start_all()?;
     }
+    let _array = options.san.then(|| add_array(&lab, &lab.wait_for_directors()?, None, &[LUN])).transpose()?;
     lab.stay();
     println!("lab {} is up; logs and configuration: {}", lab.id(), lab.run_dir().display());
     for (name, _) in lab.layout.machines() {
