@@ -43,7 +43,8 @@ pub fn run() -> Result<()> {
             Client::of_device("SCSI disk", &add_scsi_disk(storage)?),
         ];
         let lab = &storage.lab;
-        ArrayControl::open(lab)?.set_latency(LATENCY)?;
+        let array = ArrayControl::open(lab)?;
+        array.set_latency(LATENCY)?;
         println!("Block devices on an array with a latency of {LATENCY:?}; median of {ROUNDS} rounds");
         let mut out = table(&["", clients[0].name, clients[1].name, clients[2].name]);
         for job in JOB.in_both_directions() {
@@ -51,7 +52,10 @@ pub fn run() -> Result<()> {
             let rates = in_turns(ROUNDS, &clients, |client| client.run(lab, job, ""))?;
             out.add_row([job.to_string()].into_iter().chain(cells(&rates)));
         }
+        // tgt zeroes a range block by block, and each block would get the latency.
+        array.set_latency(Duration::ZERO)?;
         format(lab, &clients[0].disk)?;
+        array.set_latency(LATENCY)?;
         for job in FILE_JOBS {
             println!("measuring {}", job.name);
             let rates = in_turns(ROUNDS, &clients, |client| {
