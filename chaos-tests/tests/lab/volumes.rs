@@ -48,7 +48,24 @@ fn a_mount_waits_for_its_volume_until_another_is_accepted() -> Result<()> {
         cli.run("profile accept-volume shop data")?;
         site.wait_for_starts(lab, &["s2"])?;
         cli.run("profile undeploy shop")?;
-        Site { medium: snapshot, ..site }.check_disk()
+        let site = Site { medium: snapshot, ..site };
+        site.check_disk()?;
+
+        // A server can leave although a volume is gone for good.
+        cli.run("profile deploy shop --server s1")?;
+        array.restart_without("shop", 1, None)?;
+        lab.script("s1", &format!("echo lost >> {directory}/starts"))?;
+        reports(cli, "REASON_LUN_MISSING")?;
+        lab.stop("s1")?;
+        let leave = format!(
+            "timeout 120 {} server leave --config {}/s1.toml",
+            cli.program().display(),
+            lab.run_dir().display()
+        );
+        let output =
+            lab.script("s1", &format!("{leave} 2>&1 || echo status $?; findmnt {directory} || echo unmounted"))?;
+        ensure!(output.contains("does not present its volume") && output.contains("status 1\nunmounted"), "{output}");
+        Ok(())
     })
 }
 

@@ -254,14 +254,19 @@ fn leave(options: &cli::Options, config: Option<PathBuf>) -> anyhow::Result<()> 
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let is_named = config.is_some();
     let file = config.or(Some(PathBuf::from(config::SERVER_FILE)).filter(|it| it.exists()));
+    let mut loaded = None;
     let unstopped = match file.map(|it| config::load(&it)) {
-        Some(Ok(config)) => runtime.block_on(agent::stop_applications(&config))?,
+        Some(Ok(config)) => runtime.block_on(agent::stop_applications(loaded.insert(config)))?,
         // A mistake in the file must not keep a shutdown from flushing the disks.
         Some(Err(error)) if !is_named => vec![format!("cannot stop the profiles' services: {error}")],
         Some(Err(error)) => return Err(error.into()),
         None => Vec::new(),
     };
     let held = runtime.block_on(agent::stop_device_daemons())?;
+    if let Some(config) = &loaded {
+        // The I/O that was waiting has now failed, so the remaining mounts can go. `held` reports their lost writes.
+        runtime.block_on(agent::stop_applications(config))?;
+    }
     let vhbas = held.vhbas;
     let for_people = options.format() == cli::Format::Table;
     match vhbas {

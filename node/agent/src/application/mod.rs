@@ -390,6 +390,9 @@ pub async fn unmanaged_units(config: &ServerConfig) -> Vec<Problem> {
 }
 
 /// Stops all services and unmounts their file systems, while no agent runs. Returns what failed.
+///
+/// I/O on a mount waits without a limit. So a profile whose disk does not answer keeps its mounts and its record, for
+/// another call after the device daemon has stopped.
 pub async fn stop_applications(config: &ServerConfig) -> Result<Vec<String>, AgentError> {
     if !config.state_dir.exists() {
         return Ok(Vec::new());
@@ -417,12 +420,17 @@ pub async fn stop_applications(config: &ServerConfig) -> Result<Vec<String>, Age
         {
             watchdog::disarm(path).unwrap_or_else(|error| tracing::warn!(%error, "cannot stop the watchdog"));
         }
-        let departed = match stopped {
-            Ok(()) => setup.unmount().await,
-            failed => failed,
+        let disks = setup.disks();
+        let depart = async {
+            let unmounted = if stopped.is_ok() { setup.unmount().await } else { Ok(()) };
+            setup.service = None;
+            _ = setup.remove().await;
+            unmounted
         };
-        setup.service = None;
-        _ = setup.remove().await;
+        let departed = tokio::select! {
+            unmounted = depart => stopped.and(unmounted),
+            () = mounts::stalled(&disks) => stopped,
+        };
         departed.err().map(|problem| format!("profile {profile}: {}", problem.text))
     };
     Ok(futures::future::join_all(profiles.into_iter().map(stop)).await.into_iter().flatten().collect())

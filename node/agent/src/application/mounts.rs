@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use tokio::process::Command;
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, timeout};
 use twinrail_common::status::reason::problem;
 use twinrail_proto::domain::MountOption;
 use twinrail_proto::grpc::v1::{Problem, Reason};
@@ -17,6 +17,7 @@ use super::contents::{self, FileSystem};
 use super::kernel_log::KernelLog;
 use super::plan::{Disk, Node};
 use super::{mount_point, root_disk};
+use crate::vhba::FLUSH_WITHOUT_DIRECTOR;
 use crate::vhba::{is_mount_point, mount_options};
 
 /// Replaying a journal or writing out a large cache takes minutes.
@@ -193,6 +194,13 @@ pub async fn probe_disks(devices: &[PathBuf]) -> Result<(), Problem> {
 /// Waits for the disks to answer. A probe that timed out stays blocked, so probes must not be repeated meanwhile.
 pub async fn await_disks(devices: &[PathBuf]) {
     _ = read_each(devices, TIMEOUT).await;
+}
+
+/// Returns when a read of one of these block devices has waited for too long to expect that a flush will end.
+pub async fn stalled(devices: &[PathBuf]) {
+    while timeout(FLUSH_WITHOUT_DIRECTOR, await_disks(devices)).await.is_ok() {
+        sleep(READS_WITHIN).await;
+    }
 }
 
 async fn read_each(devices: &[PathBuf], timeout: Duration) -> Result<(), Problem> {
