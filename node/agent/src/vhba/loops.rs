@@ -25,9 +25,13 @@ pub fn attach(file: &Path, block_length: u32, read_only: bool) -> Result<PathBuf
 /// Bounds the memory for a disk's writes. The device daemon copies each queued write, just when memory may be short.
 /// A queue has 128 requests, so the copies take at most 32 MiB.
 ///
-/// The setting is not restored: changing it waits for all requests, and those of a disk that is being removed may hang.
-pub fn limit_request_size(device: &Path) -> Result<(), LoopError> {
-    run("sh", &["-c", r#"echo 256 > "/sys/block/${0##*/}/queue/max_sectors_kb""#], Some(device)).map(drop)
+/// It also extends the read-ahead. With the default of 128 KiB, a program that reads a file would have only two small
+/// requests at the array.
+///
+/// The settings are not restored: a change waits for all requests, and those of a disk that is being removed may hang.
+pub fn tune_queue(device: &Path) -> Result<(), LoopError> {
+    let script = r#"cd "/sys/block/${0##*/}/queue" && echo 256 > max_sectors_kb && echo 1024 > read_ahead_kb"#;
+    run("sh", &["-c", script], Some(device)).map(drop)
 }
 
 /// The file has another size.

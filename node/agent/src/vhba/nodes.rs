@@ -209,8 +209,8 @@ impl Nodes {
         let file = files.show(lun, shown);
         let (device, pin) = attach(&file, block, read_only, &link_of(&self.folder, lun))
             .inspect_err(|_| files.hide(lun, generation))?;
-        if let Err(error) = loops::limit_request_size(&device) {
-            tracing::info!(lun, ?device, %error, "cannot limit the size of a loop device's requests; its writes need more memory");
+        if let Err(error) = loops::tune_queue(&device) {
+            tracing::info!(lun, ?device, %error, "cannot tune a loop device's queue; its writes need more memory, and its reads are slower");
         }
         if let Err(error) = self.watch(&device) {
             tracing::warn!(lun, ?device, %error, "cannot watch a device node; closing it will not flush its cache");
