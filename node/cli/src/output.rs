@@ -149,13 +149,14 @@ fn plan(effects: &[v1::Effect]) -> Table {
     table(&["RESOURCE", "CHANGE", "FIELD", "BEFORE", "AFTER"], rows)
 }
 
-/// Formats a home and its successors: `d1 > d2, d3`.
+/// Formats a home, its successors and its fallbacks: `d1 > d2, (d3)`.
 pub fn home(home: Option<&v1::Home>) -> String {
-    let Some(v1::Home { director, epoch: _, successors, fallbacks: _ }) = home else { return NOTHING.to_owned() };
-    let successors: Vec<String> = successors.iter().map(|name| short(name)).collect();
-    match successors.is_empty() {
+    let Some(v1::Home { director, epoch: _, successors, fallbacks }) = home else { return NOTHING.to_owned() };
+    let fallbacks = fallbacks.iter().map(|name| format!("({})", short(name)));
+    let others: Vec<String> = successors.iter().map(|name| short(name)).chain(fallbacks).collect();
+    match others.is_empty() {
         true => short(director),
-        false => format!("{} > {}", short(director), successors.join(", ")),
+        false => format!("{} > {}", short(director), others.join(", ")),
     }
 }
 
@@ -191,8 +192,9 @@ mod tests {
     #[test]
     fn a_home_is_told_with_its_successors() {
         let successors = vec!["directors/d2".into(), "directors/d3".into()];
-        let it = v1::Home { director: "directors/d1".into(), epoch: 3, successors, fallbacks: Vec::new() };
-        assert_eq!(home(Some(&it)), "d1 > d2, d3");
+        let it =
+            v1::Home { director: "directors/d1".into(), epoch: 3, successors, fallbacks: vec!["directors/d4".into()] };
+        assert_eq!(home(Some(&it)), "d1 > d2, d3, (d4)");
         assert_eq!(home(Some(&v1::Home::default())), "-");
         assert_eq!(home(None), "-");
     }

@@ -2,6 +2,7 @@
 
 import { CarrierKind, type LinkBandwidth } from "@v1/common";
 import type { Director } from "@v1/director";
+import { Reason } from "@v1/reason";
 import { type Server, ServerService } from "@v1/server";
 import type { JSX } from "preact";
 import { call } from "../api/client";
@@ -61,7 +62,8 @@ export function ServerDetails({ server }: { server: Server }): JSX.Element {
   const flow = traffic.value?.servers.find((it) => it.server === server.name);
   return (
     <>
-      <Problems of={server.problemDetails} />
+      {/* The list of problems names the culprit of a bad path, and the paths below show the rest. */}
+      <Problems of={server.problemDetails.filter(({ reason }) => reason !== Reason.PATH_DEGRADED)} />
       {profiles.length > 0 && (
         <Section title="Profiles">
           <Limited items={profiles} step={8}>
