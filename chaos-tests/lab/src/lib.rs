@@ -54,7 +54,6 @@ pub mod measure;
 pub mod memory_limit;
 pub mod meter;
 pub mod namespace;
-pub mod path_fault;
 pub mod peer;
 pub mod planned;
 pub mod postgresql;
@@ -85,6 +84,7 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, Result};
 use twinrail_proto::domain::Rail;
 
+pub use self::build::port;
 pub use self::cli::Cli;
 use self::janitor::Registration;
 use self::layout::MachineKind;

@@ -4,12 +4,12 @@
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
+use twinrail_chaos_tests::path_fault::{PathFault, impair};
 use twinrail_harness::damage::{Manner, Traffic};
 use twinrail_lab::Segment::{self, Lan, San};
 use twinrail_lab::array::Array;
 use twinrail_lab::card::Card;
 use twinrail_lab::layout::LAN_HOST;
-use twinrail_lab::path_fault::PathFault;
 use twinrail_lab::scenario::{Scenario, wait_until};
 use twinrail_lab::setting::lease;
 use twinrail_lab::storage::{PROFILE, TARGET, VHBA, add_array};
@@ -25,14 +25,15 @@ const RAIL_A: Segment = Segment::Rail(Rail::A);
 #[test]
 fn frames_and_disks_avoid_lossy_cables() -> Result<()> {
     with_adapters(Layout::with_servers(1), |lab, cli, cards, _| {
-        lab.impair(&PathFault::at("s1", &[RAIL_A], Traffic::All, Manner::Lose(20)))?;
+        impair(lab, &PathFault::at("s1", &[RAIL_A], Traffic::All, Manner::Lose(20)))?;
         is_listed(cli, "rail A loses or delays packets at server s1")?;
+        cli.wait_until("server show s1", WITHIN, |server| server["state"] == "SERVER_STATE_DEGRADED")?;
         disk_uses_rail_b(cli)?;
         lose_nothing(lab, cards)?;
 
         let home = cli.vhba(VHBA)?.home().to_owned();
         cli.run(&format!("vnic move {} --to {home}", cards[0].short_name()))?;
-        lab.impair(&PathFault::at(&home, &[Lan, San], Traffic::All, Manner::Lose(20)))?;
+        impair(lab, &PathFault::at(&home, &[Lan, San], Traffic::All, Manner::Lose(20)))?;
         is_listed(cli, &format!("the uplink of director {home} to LAN prod loses packets"))?;
         is_listed(cli, &format!("the uplink of director {home} to SAN disks loses packets"))?;
         cli.wait_for_vhba(VHBA, WITHIN, |vhba| vhba.is_admitted() && vhba.home() != home)?;
@@ -43,13 +44,13 @@ fn frames_and_disks_avoid_lossy_cables() -> Result<()> {
 #[test]
 fn blocked_ports_and_access_lists_are_found_and_avoided() -> Result<()> {
     with_adapters(Layout::with_servers(1), |lab, cli, _, array| {
-        lab.impair(&PathFault::at("s1", &[RAIL_A], Traffic::Tcp, Manner::Drop))?;
+        impair(lab, &PathFault::at("s1", &[RAIL_A], Traffic::Tcp, Manner::Drop))?;
         is_listed(cli, "at server s1: TCP port 7402 on rail A, TCP port 7404 on rail A")?;
         disk_uses_rail_b(cli)?;
 
         cli.run(&format!("vhba move {VHBA} --to d1"))?;
         array.admit_only(TARGET, &[address(lab, "d1", San)?, address(lab, "d3", San)?].map(without_prefix))?;
-        lab.impair(&PathFault::at("d1", &Segment::RAILS, Traffic::Port(7404), Manner::Reject))?;
+        impair(lab, &PathFault::at("d1", &Segment::RAILS, Traffic::Port(7404), Manner::Reject))?;
         // Unless discovery has already found the refusal, the disk gets stuck there.
         _ = cli.run(&format!("vhba move {VHBA} --to d2"));
         is_listed(cli, "shows its target to other directors, but not to d2")?;

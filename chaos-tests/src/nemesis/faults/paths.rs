@@ -8,7 +8,6 @@ use rand::rngs::SmallRng;
 use rand::seq::IndexedRandom;
 use twinrail_harness::damage::{AVOIDED_WITHIN, Damage, Manner, Medium, Traffic};
 use twinrail_lab::Segment;
-use twinrail_lab::path_fault::PathFault;
 use twinrail_lab::storage::VHBA;
 use twinrail_proto::rail::TUNNEL_PORT;
 
@@ -16,6 +15,7 @@ use super::outages::MAJORITY_DOWN;
 use super::{Fault, Interruption, Struck};
 use crate::nemesis::schedule::Step;
 use crate::nemesis::stage::{CARD_SERVERS, DISK_SERVER};
+use crate::path_fault::{PathFault, impair, repair};
 
 pub const ALL: [Fault; 2] = [BAD_RAIL, BAD_UPLINK];
 pub const MINIMUM_HOLD: Duration = Duration::from_secs(21);
@@ -28,7 +28,7 @@ pub const BAD_RAIL: Fault = Fault {
         let machines = [Some(director.as_str()), Some(CARD_SERVERS[0]), Some(DISK_SERVER), None];
         let places = machines.into_iter().flat_map(|machine| Segment::RAILS.map(|rail| (machine, vec![rail])));
         let fault = draw(&Vec::from_iter(places), step)?;
-        world.lab.impair(&fault)?;
+        impair(&world.lab, &fault)?;
         match step.draw % 4 {
             0 => {
                 let machine = fault.machine.clone().unwrap_or(director);
@@ -39,7 +39,7 @@ pub const BAD_RAIL: Fault = Fault {
             _ => Ok(struck(&fault, None)),
         }
     },
-    heal: |world, step, struck| world.lab.repair().and_then(|()| (MAJORITY_DOWN.heal)(world, step, struck)),
+    heal: |world, step, struck| repair(&world.lab).and_then(|()| (MAJORITY_DOWN.heal)(world, step, struck)),
 };
 
 pub const BAD_UPLINK: Fault = Fault {
@@ -51,10 +51,10 @@ pub const BAD_UPLINK: Fault = Fault {
         let places =
             [(&of_vnic, vec![Segment::Lan]), (&of_vhba, vec![Segment::San]), (&of_vhba, Segment::RAILS.into())];
         let fault = draw(&places.map(|(home, segments)| (Some(home.as_str()), segments)), step)?;
-        world.lab.impair(&fault)?;
+        impair(&world.lab, &fault)?;
         Ok(struck(&fault, None))
     },
-    heal: |world, _, _| world.lab.repair(),
+    heal: |world, _, _| repair(&world.lab),
 };
 
 /// What `uses-working-path` expects of a round, and what was measured for it.

@@ -38,7 +38,7 @@ impl Cluster {
     pub fn server_state(&self, Server { name: server, machine_id, .. }: &Server) -> ServerState {
         let core = self.core();
         let has_low_mtu = || core.agents.problems(server).iter().any(|it| it.reason() == Reason::PathMtuTooLow);
-        let has_bad_path = || has_low_mtu() || !self.bad_paths(server).is_empty();
+        let has_bad_path = || has_low_mtu() || !bad_paths(self, server).is_empty();
         if machine_id.is_none() {
             ServerState::Unclaimed
         } else if !core.hears(server) {
@@ -115,19 +115,9 @@ impl Cluster {
         if let Some(down) = list(self.paths_down(server)) {
             return Some(problem(Reason::PathDown, format!("no path to {down}")));
         }
-        let bad = list(self.bad_paths(server))?;
+        let bad = list(bad_paths(self, server))?;
         let text = format!("packets are lost, delayed or blocked on the path to {bad}: see `twinrail problem list`");
         Some(problem(Reason::PathDegraded, text))
-    }
-
-    /// The paths that are up, but lose or delay packets or block a port.
-    fn bad_paths(&self, server: &Name) -> Vec<(Name, Rail)> {
-        let is_bad = |director: &Name, rail| {
-            let quality = self.core().agents.path_quality(server, director, rail);
-            quality.is_some_and(|quality| read_path_grades(&quality).worst().is_fault())
-        };
-        let bad = self.paths_of(server).into_iter().filter(|(director, rail, up)| *up && is_bad(director, *rail));
-        bad.map(|(director, rail, _)| (director, rail)).collect()
     }
 
     /// Paths to a director that is off are not the server's problem.
@@ -146,4 +136,14 @@ impl Cluster {
         let (paths, machine) = (core.links.paths().borrow(), Machine::Server(server.clone()));
         Rail::ALL.map(|rail| (core.own.clone(), rail, paths.up(&machine, rail))).into()
     }
+}
+
+/// The paths that are up, but lose or delay packets or block a port.
+fn bad_paths(cluster: &Cluster, server: &Name) -> Vec<(Name, Rail)> {
+    let is_bad = |director: &Name, rail| {
+        let quality = cluster.core().agents.path_quality(server, director, rail);
+        quality.is_some_and(|quality| read_path_grades(&quality).worst().is_fault())
+    };
+    let bad = cluster.paths_of(server).into_iter().filter(|(director, rail, up)| *up && is_bad(director, *rail));
+    bad.map(|(director, rail, _)| (director, rail)).collect()
 }

@@ -8,7 +8,7 @@ use twinrail_datapath::path_loss::PathLoss;
 use twinrail_failover::Moment;
 use twinrail_failover::lease::LEASE;
 use twinrail_failover::quality::{PROBES_PER_LEASE, RailPaths, Sample, TcpPort};
-use twinrail_proto::domain::{Grade, PacketCounts, PathGrades, PathQuality, PathReading, Rail, Timing};
+use twinrail_proto::domain::{Grade, PathGrades, PathQuality, PathReading, Rail, Timing};
 use twinrail_proto::rail::{Hello, Incarnation, TUNNEL_PORT, UDP_RAIL_PORT};
 
 use super::fault::{Cables, Hop, Protocol};
@@ -228,7 +228,7 @@ impl Path {
 
     fn take_sample(&mut self) -> Sample {
         let reading = PathReading { up: self.liveness.is_up(), ..self.sample.reading };
-        Sample { reading, connections: std::mem::replace(&mut self.sample.connections, [PacketCounts::default(); 2]) }
+        Sample { reading, connections: std::mem::take(&mut self.sample.connections) }
     }
 }
 

@@ -6,9 +6,7 @@ use std::time::SystemTime;
 
 use anyhow::{Result, bail};
 use twinrail_harness::damage::{Damage, Direction, Manner, Traffic};
-
-use super::build::port;
-use super::{Lab, Namespace, Segment, shell};
+use twinrail_lab::{Lab, Namespace, Segment, port, shell};
 
 const TABLE: &str = "path_fault";
 /// A flapping fault ends by itself after this number of seconds.
@@ -65,33 +63,31 @@ impl fmt::Display for PathFault {
     }
 }
 
-impl Lab {
-    /// Replaces any earlier such fault.
-    pub fn impair(&self, fault: &PathFault) -> Result<()> {
-        self.repair()?;
-        let machines = fault.machine.clone().map_or_else(|| self.layout.directors_and_servers(), |name| vec![name]);
-        // A bridge cannot answer, so the machines' own firewalls reject.
-        if fault.damage.manner == Manner::Reject {
-            let devices = fault.segments.iter().map(|segment| segment.device()).collect::<Vec<_>>().join(", ");
-            let mut chains = String::new();
-            for (hook, key) in fault.damage.direction.select(("input", "iifname"), ("output", "oifname")) {
-                chains += &chain(hook, &fault.rules([format!("{key} {{ {devices} }}")].into_iter())?);
-            }
-            return machines.iter().try_for_each(|name| replace_table(self.namespace(name)?, "inet", &chains));
+/// Replaces any earlier such fault.
+pub fn impair(lab: &Lab, fault: &PathFault) -> Result<()> {
+    repair(lab)?;
+    let machines = fault.machine.clone().map_or_else(|| lab.layout.directors_and_servers(), |name| vec![name]);
+    // A bridge cannot answer, so the machines' own firewalls reject.
+    if fault.damage.manner == Manner::Reject {
+        let devices = fault.segments.iter().map(|segment| segment.device()).collect::<Vec<_>>().join(", ");
+        let mut chains = String::new();
+        for (hook, key) in fault.damage.direction.select(("input", "iifname"), ("output", "oifname")) {
+            chains += &chain(hook, &fault.rules([format!("{key} {{ {devices} }}")].into_iter())?);
         }
-        let ports = machines.iter().flat_map(|name| fault.segments.iter().map(|segment| port(name, *segment)));
-        let ports = ports.collect::<Vec<_>>().join(", ");
-        let rules = fault
-            .rules(fault.damage.direction.select("oifname", "iifname").map(|key| format!("{key} {{ {ports} }}")))?;
-        let flap = if fault.damage.manner == Manner::Flap { flap_chain()? } else { String::new() };
-        replace_table(&self.fabric, "bridge", &(flap + &chain("forward", &rules)))
+        return machines.iter().try_for_each(|name| replace_table(lab.namespace(name)?, "inet", &chains));
     }
+    let ports = machines.iter().flat_map(|name| fault.segments.iter().map(|segment| port(name, *segment)));
+    let ports = ports.collect::<Vec<_>>().join(", ");
+    let rules =
+        fault.rules(fault.damage.direction.select("oifname", "iifname").map(|key| format!("{key} {{ {ports} }}")))?;
+    let flap = if fault.damage.manner == Manner::Flap { flap_chain()? } else { String::new() };
+    replace_table(&lab.fabric, "bridge", &(flap + &chain("forward", &rules)))
+}
 
-    /// Ends the fault of [`Self::impair`].
-    pub fn repair(&self) -> Result<()> {
-        replace_table(&self.fabric, "bridge", "")?;
-        self.layout.directors_and_servers().iter().try_for_each(|name| replace_table(self.namespace(name)?, "inet", ""))
-    }
+/// Ends the fault of [`impair`].
+pub fn repair(lab: &Lab) -> Result<()> {
+    replace_table(&lab.fabric, "bridge", "")?;
+    lab.layout.directors_and_servers().iter().try_for_each(|name| replace_table(lab.namespace(name)?, "inet", ""))
 }
 
 fn chain(hook: &str, rules: &str) -> String {
