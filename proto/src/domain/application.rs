@@ -35,6 +35,9 @@ pub struct Mount {
     pub read_only: bool,
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub options: BTreeSet<MountOption>,
+    /// The service opens the disk itself.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub raw: bool,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -97,6 +100,7 @@ impl fmt::Display for Mount {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let partition = self.partition.map(|it| format!(" partition {it}")).unwrap_or_default();
         write!(f, "{} LUN {}{partition}{}", self.vhba, self.lun, if self.read_only { ", read-only" } else { "" })?;
+        f.write_str(if self.raw { ", raw" } else { "" })?;
         self.options.iter().try_for_each(|option| write!(f, ", {option}"))
     }
 }

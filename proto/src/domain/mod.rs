@@ -54,7 +54,9 @@ pub use network::{Mtu, NetworkError, VlanId, VlanMode};
 pub use number::{AdapterId, DirectorId, Epoch, Revision};
 pub use problem::{Acknowledgement, ClusterProblem, ProblemKey, Severity};
 pub use quality::{Grade, PacketCounts, PathGrades, PathQuality, PathReading, SequenceGaps};
-pub use recovery::{DEFAULT_RESTARTS, MAX_RECOVERY_MOVES, MAX_RESTARTS, OnFailure, Recovery, ServiceState};
+pub use recovery::{
+    DEFAULT_RESTARTS, MAX_DEPENDENCIES, MAX_RECOVERY_MOVES, MAX_RESTARTS, OnFailure, Recovery, ServiceState,
+};
 pub use resource::{Lan, Pool, PoolRanges, QosPolicy, Resource, ResourceKey, ResourceKind, Template, TemplateMode};
 pub use restrictions::{LanLimits, MAX_RESTRICTION_ENTRIES, Restrictions, VlanSet, VlanSetError};
 pub use san::{

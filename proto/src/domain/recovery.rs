@@ -1,5 +1,7 @@
 //! How a profile's application recovers from failures, and what operators and the cluster have done about it.
 
+use std::collections::BTreeSet;
+
 use derive_more::Display;
 use serde::{Deserialize, Serialize};
 
@@ -9,6 +11,8 @@ pub const DEFAULT_RESTARTS: u32 = 3;
 pub const MAX_RESTARTS: u32 = 100;
 /// How often a failing application moves. After that, the fault is probably in the application or its data.
 pub const MAX_RECOVERY_MOVES: usize = 3;
+/// The number of profiles that one profile can start after. Each is part of its server's assignment.
+pub const MAX_DEPENDENCIES: usize = 8;
 
 /// The settings of a profile or template.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -25,6 +29,9 @@ pub struct Recovery {
     /// `None`: see [`Application::quorum_grace`](super::Application::quorum_grace).
     #[serde(skip_serializing_if = "Option::is_none")]
     pub quorum_grace: Option<QuorumGrace>,
+    /// The profiles that the service needs.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub after: BTreeSet<Name>,
 }
 
 #[derive(Clone, Copy, Debug, Default, Display, PartialEq, Eq, Serialize, Deserialize)]
@@ -77,6 +84,7 @@ impl Recovery {
             spare_old_server: self.spare_old_server || other.spare_old_server,
             maintenance: self.maintenance || other.maintenance,
             quorum_grace: other.quorum_grace.or(self.quorum_grace),
+            after: &self.after | &other.after,
         }
     }
 
@@ -89,6 +97,7 @@ impl Recovery {
             spare_old_server: self.spare_old_server && !other.spare_old_server,
             maintenance: self.maintenance && !other.maintenance,
             quorum_grace: self.quorum_grace.filter(|_| other.quorum_grace.is_none()),
+            after: &self.after - &other.after,
         }
     }
 }

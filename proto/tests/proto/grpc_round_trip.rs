@@ -197,23 +197,29 @@ fn vhba_template() -> impl Strategy<Value = VhbaTemplate> {
 fn recovery() -> impl Strategy<Value = Recovery> {
     let on_failure = prop::sample::select(vec![OnFailure::Nothing, OnFailure::Restart, OnFailure::Move]);
     let grace = prop::option::of((0u32..=1_000_000).prop_map(|seconds| seconds.try_into().unwrap()));
-    (on_failure, prop::option::of(1..=MAX_RESTARTS), prop::option::of(name()), any::<[bool; 2]>(), grace).prop_map(
-        |(on_failure, max_restarts, apart, [spare_old_server, maintenance], quorum_grace)| Recovery {
-            quorum_grace,
-            on_failure,
-            max_restarts,
-            apart,
-            spare_old_server,
-            maintenance,
-        },
-    )
+    let after = prop::collection::btree_set(name(), 0..3);
+    let parts =
+        (on_failure, prop::option::of(1..=MAX_RESTARTS), prop::option::of(name()), any::<[bool; 2]>(), grace, after);
+    parts.prop_map(|(on_failure, max_restarts, apart, [spare_old_server, maintenance], quorum_grace, after)| Recovery {
+        quorum_grace,
+        on_failure,
+        max_restarts,
+        apart,
+        spare_old_server,
+        maintenance,
+        after,
+    })
 }
 
 fn application() -> impl Strategy<Value = Application> {
     let options =
         prop::collection::btree_set("noatime|discard".prop_map(|text| text.parse::<MountOption>().unwrap()), 0..2);
-    let mount = (name(), lun(), prop::option::of(1u8..=128), any::<bool>(), options)
-        .prop_map(|(vhba, lun, partition, read_only, options)| Mount { vhba, lun, partition, read_only, options });
+    let mount = (name(), lun(), prop::option::of(1u8..=128), any::<bool>(), options).prop_map(
+        |(vhba, lun, partition, read_only, options)| {
+            let raw = !read_only && options.is_empty() && partition.is_none();
+            Mount { vhba, lun, partition, read_only, options, raw }
+        },
+    );
     let on_loss = prop::sample::select(vec![OnServerLoss::Stay, OnServerLoss::Spare]);
     (
         prop::collection::btree_map(name(), mount, 0..3),

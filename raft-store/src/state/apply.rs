@@ -53,7 +53,7 @@ impl State {
     fn commit(&mut self, command: &Command, mut changes: Changes) -> Applied {
         self.end_quarantines(changes.at, &changes.macs_back, &changes.wwns_back);
         let had_qos = self.is_qos_active();
-        self.commit_grace(&command.operation, &changes);
+        self.commit_grace(&command.operation, command.rules, &changes);
         self.index_profiles(&changes);
         for_each_kind!(T => self.commit_table::<T>(&mut changes));
         self.commit_qos(&mut changes, had_qos);

@@ -241,6 +241,9 @@ fn describe_step(step: &MoveStep) -> (&'static str, String) {
         MoveStep::Relocate { spare, failure, .. } => {
             ("move", format!(" to {spare} after a failure: {}", cut(&failure.text)))
         }
+        MoveStep::Revert { to, failure, .. } => {
+            ("move", format!(" back to {to}, because it does not start on a spare: {}", cut(&failure.text)))
+        }
         MoveStep::Stay { problem, .. } => ("leave", format!(" on its lost server: {}", cut(&problem.text))),
     }
 }

@@ -50,6 +50,8 @@ pub enum MoveStep {
     Stay { problem: MoveProblem, silent_ms: u64 },
     /// The application has failed on its server: begins a move to a spare, as `Stop` does.
     Relocate { spare: Name, failure: MoveProblem, force: bool },
+    /// The application has never started on its spare: begins the move back to the server on which it first failed.
+    Revert { to: Name, failure: MoveProblem, force: bool },
     /// Begins a live move: the target creates its devices, and the binding stays active.
     Prepare { to: Name },
     /// The guest has resumed on the prepared target: begins the release.

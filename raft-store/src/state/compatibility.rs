@@ -57,7 +57,8 @@ impl Vocabulary {
     /// Claims on disks and addresses, permits for services, problems, tasks, descriptions, the quorum grace,
     /// restrictions of adapters, and the rotation of the CA.
     pub const RELEASE_0_4: Self = Self(14);
-    /// The volumes of mounts, updates that keep a QoS policy's description, and fallbacks among successors.
+    /// The volumes of mounts, updates that keep a QoS policy's description, fallbacks among successors, dependencies
+    /// between profiles, raw disks, and the return of an application that a move did not help.
     pub const RELEASE_0_5: Self = Self(15);
     pub const NEWEST: Self = Self::RELEASE_0_5;
 
@@ -94,6 +95,8 @@ pub mod rules {
     pub const REPLACED_MACHINES: u8 = 8;
     /// A vNIC may be given the address of another vNIC's gateway explicitly.
     pub const EXPLICIT_GATEWAYS: u8 = REPLACED_MACHINES;
+    /// A reduction of the quorum grace records the profiles that it affects.
+    pub const FORMER_GRACE_BY_PROFILE: u8 = REPLACED_MACHINES;
     pub const NEWEST: u8 = super::RULES[0].1;
 }
 

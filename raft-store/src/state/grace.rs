@@ -14,7 +14,7 @@ use twinrail_proto::domain::{
 use super::draft::Changes;
 use super::record::{FormerGrace, GraceRecord};
 use super::stored_resource::StoredResource;
-use super::{Operation, State};
+use super::{Operation, State, rules};
 
 /// A drained director or a witness has no grace, so that it can be stopped or removed without a confirmation.
 fn has_grace(director: &Director) -> bool {
@@ -43,15 +43,24 @@ impl State {
         if has_grace(director) && !is_off { grace } else { QuorumGrace::NONE }
     }
 
-    /// Like [`Self::grace_at`], but for a director that may have an older state.
+    /// Like [`Self::grace_at`], but for a director that may have an older state, and for any profile.
     pub fn possible_grace_at(&self, director: &Director, grace: QuorumGrace) -> QuorumGrace {
         self.grace_at(director, grace).max(self.former_grace(director).unwrap_or_default().grace)
     }
 
-    /// The longest grace that any director may be using for this profile.
+    /// The longest grace that a director may be using for this profile, if it has an older state.
+    pub fn possible_grace_for(&self, director: &Director, profile: &Profile) -> QuorumGrace {
+        let of_director = self.former_grace(director).unwrap_or_default().grace;
+        let former = match &self.record.grace.former_of_profiles {
+            Some(profiles) => profiles.get(&profile.name).copied().unwrap_or_default().min(of_director),
+            None => of_director,
+        };
+        self.grace_at(director, self.grace_of(profile)).max(former)
+    }
+
+    /// The same for any director.
     pub fn possible_grace(&self, profile: &Profile) -> QuorumGrace {
-        let grace = self.grace_of(profile);
-        let at_each = self.directors().values().map(|director| self.possible_grace_at(&director.value, grace));
+        let at_each = self.directors().values().map(|director| self.possible_grace_for(&director.value, profile));
         at_each.max().unwrap_or_default()
     }
 
@@ -95,9 +104,15 @@ impl State {
     }
 
     /// Must run before the tables and the timing are changed.
-    pub(super) fn commit_grace(&mut self, operation: &Operation, changes: &Changes) {
+    pub(super) fn commit_grace(&mut self, operation: &Operation, rules: u8, changes: &Changes) {
         let before = self.record.grace.clone();
         self.note_reductions(changes);
+        if self.record.grace.former != before.former {
+            let known =
+                if before.former.is_empty() { Some(BTreeMap::new()) } else { before.former_of_profiles.clone() };
+            let known = known.filter(|_| rules >= rules::FORMER_GRACE_BY_PROFILE);
+            self.record.grace.former_of_profiles = known.map(|known| self.with_reduced_profiles(known, changes));
+        }
         self.record.grace.cluster = changes.extras.quorum_grace.unwrap_or(before.cluster);
         match operation {
             Operation::ConfirmOff { machine } => self.confirm_off(machine, changes.revision),
@@ -114,6 +129,7 @@ impl State {
         }
         let servers = Server::overlay(&changes.overlays);
         record.servers_off.retain(|name, _| !matches!(servers.get(name), Some(None)));
+        record.follow_profiles(changes);
         if *record != before {
             record.revision = changes.revision;
         }
@@ -128,7 +144,7 @@ impl State {
 
     fn note_reductions(&mut self, changes: &Changes) {
         let lease_ms = self.timing().unwrap_or_default().lease_ms;
-        let is_lease_shortened = changes.extras.timing.is_some_and(|timing| timing.lease_ms < lease_ms);
+        let is_lease_shortened = self.shortens_lease(changes);
         let reduced = if is_lease_shortened { self.longest_grace() } else { self.longest_reduced(changes) };
         let edited = Director::overlay(&changes.overlays);
         if reduced.is_none() && edited.is_empty() {
@@ -146,6 +162,32 @@ impl State {
             former.lease_ms = former.lease_ms.max(if is_lease_shortened { lease_ms } else { 0 });
             former.revision = changes.revision;
         }
+    }
+
+    /// Adds the present grace of each deployed profile that a reduction affects. A change of a director or of the lease
+    /// affects all.
+    fn with_reduced_profiles(
+        &self,
+        mut former: BTreeMap<Name, QuorumGrace>,
+        changes: &Changes,
+    ) -> BTreeMap<Name, QuorumGrace> {
+        let affects_all = self.shortens_lease(changes) || !Director::overlay(&changes.overlays).is_empty();
+        let of_cluster = changes.extras.quorum_grace.unwrap_or(self.quorum_grace());
+        let edited = Profile::overlay(&changes.overlays);
+        for profile in self.profiles().values().map(|stored| &stored.value).filter(|profile| profile.binding.is_some())
+        {
+            let before = self.grace_of(profile);
+            let after = edited.get(&profile.name).and_then(Option::as_ref).unwrap_or(profile);
+            if !before.is_none() && (affects_all || after.application.quorum_grace(of_cluster) < before) {
+                let longest = former.entry(profile.name.clone()).or_default();
+                *longest = before.max(*longest);
+            }
+        }
+        former
+    }
+
+    fn shortens_lease(&self, changes: &Changes) -> bool {
+        changes.extras.timing.is_some_and(|timing| timing.lease_ms < self.timing().unwrap_or_default().lease_ms)
     }
 
     /// The longest grace, of the cluster or of a deployed profile, that a command reduces.
@@ -171,6 +213,20 @@ impl State {
 }
 
 impl GraceRecord {
+    /// Applies renames and deletions to the list of profiles, which ends with the last former grace.
+    fn follow_profiles(&mut self, changes: &Changes) {
+        self.former_of_profiles.take_if(|_| self.former.is_empty());
+        let Some(profiles) = &mut self.former_of_profiles else { return };
+        if let Some((from, to)) = &changes.extras.renamed_profile
+            && let Some(grace) = profiles.remove(from)
+        {
+            profiles.insert(to.clone(), grace);
+        }
+        for (name, _) in Profile::overlay(&changes.overlays).iter().filter(|(_, after)| after.is_none()) {
+            profiles.remove(name);
+        }
+    }
+
     fn settle(&mut self, directors: &[(DirectorId, Revision)], servers: &[(Name, Revision)]) {
         for (director, known) in directors {
             self.former.retain(|id, former| id != director || former.revision > *known);

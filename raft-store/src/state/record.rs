@@ -26,6 +26,9 @@ pub struct Branch {
 pub(super) struct GraceRecord {
     pub cluster: QuorumGrace,
     pub former: BTreeMap<DirectorId, FormerGrace>,
+    /// The profiles for which `former` counts, each with its longest earlier grace. `None`: it counts for all.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub former_of_profiles: Option<BTreeMap<Name, QuorumGrace>>,
     /// The machines that are confirmed off, each with the revision of the confirmation. They get and give no grace.
     pub directors_off: BTreeMap<DirectorId, Revision>,
     pub servers_off: BTreeMap<Name, Revision>,
@@ -33,8 +36,7 @@ pub(super) struct GraceRecord {
     pub revision: Revision,
 }
 
-/// The longest grace and lease that a director may be using if it has not applied `revision`. They count for all
-/// profiles.
+/// The longest grace and lease that a director may be using if it has not applied `revision`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FormerGrace {
     pub grace: QuorumGrace,

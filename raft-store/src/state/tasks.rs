@@ -30,7 +30,10 @@ impl Operation {
             Self::AdvanceMove {
                 profile,
                 step:
-                    MoveStep::Prepare { to } | MoveStep::Replace { spare: to, .. } | MoveStep::Relocate { spare: to, .. },
+                    MoveStep::Prepare { to }
+                    | MoveStep::Revert { to, .. }
+                    | MoveStep::Replace { spare: to, .. }
+                    | MoveStep::Relocate { spare: to, .. },
                 ..
             } => release(profile, Some(to)),
             Self::SetAdminState { director, admin_state: AdminState::Drained, .. }

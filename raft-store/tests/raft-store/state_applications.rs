@@ -283,3 +283,20 @@ fn a_profile_is_released_only_if_another_machine_takes_the_servers_name() {
         }
     }
 }
+
+#[test]
+fn dependencies_exist_follow_a_rename_and_form_no_cycle() {
+    let mut cluster = site();
+    cluster.run(
+        "profile db\nprofile cache after=db\ntemplate site updating after=cache\nprofile web template=site after=a",
+    );
+    refused(&mut cluster, "profile other after=dv", "dv");
+    refused(&mut cluster, "update-profile db after=db", "db after db");
+    refused(&mut cluster, "update-profile db after=web", "db after web after cache after db");
+    refused(&mut cluster, "update-template site updating after=web", "web after web");
+    refused(&mut cluster, "delete profiles/db", "profiles/cache");
+    cluster.run("rename profiles/cache store\nprofile later template=site");
+    let after =
+        |name| Vec::from_iter(profile(&cluster, name).application.recovery.after.iter().map(ToString::to_string));
+    assert_eq!([after("web").join(" "), after("later").join(" ")], ["a store", "store"]);
+}

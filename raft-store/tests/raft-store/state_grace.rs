@@ -15,9 +15,9 @@ fn name(text: &str) -> Name {
 /// The grace that each director may be using for the profile `a`.
 fn possible(cluster: &Cluster) -> String {
     let state = &cluster.state;
-    let grace = state.grace_of(&state.profiles()[&name("a")].value);
+    let profile = &state.profiles()[&name("a")].value;
     let at_each =
-        state.directors().values().map(|director| state.possible_grace_at(&director.value, grace).to_string());
+        state.directors().values().map(|director| state.possible_grace_for(&director.value, profile).to_string());
     at_each.collect::<Vec<_>>().join(" ")
 }
 
@@ -73,4 +73,27 @@ fn the_quarantine_of_a_deployed_adapter_outlasts_the_grace() {
     let reuse = |at: u64| format!("profile b vnic:eth0=prod,02:00:00:00:00:01 at={at}");
     assert!(cluster.tell(&reuse(4_000_000)).is_err());
     cluster.run(&reuse(4_100_000));
+}
+
+#[test]
+fn a_former_grace_counts_only_for_the_profiles_that_had_it() {
+    for (lines, expected) in [
+        ("update-profile long grace=5m", "a 1h, long 7d, none 0"),
+        ("update-profile long grace=0\nrename profiles/long renamed", "a 1h, none 0, renamed 7d"),
+        ("grace 0", "a 1h, long 7d, none 0"),
+        (
+            "grace 0\nupdate-profile long grace=0\nupdate-profile none spare grace=1m\nupdate-profile none spare",
+            "a 1h, long 7d, none 1m",
+        ),
+        ("drain d2\ndrain d3\nupdate-profile long grace=0", "a 1h, long 7d, none 0"),
+    ] {
+        let mut cluster = cluster();
+        cluster.run("profile long grace=7d\nbind long s1\nprofile none spare\nbind none s1");
+        cluster.run(lines);
+        let state = &cluster.state;
+        let d2 = &state.directors()[&name("d2")].value;
+        let graces =
+            state.profiles().iter().map(|(name, it)| format!("{name} {}", state.possible_grace_for(d2, &it.value)));
+        assert_eq!(graces.collect::<Vec<_>>().join(", "), expected, "{lines}");
+    }
 }

@@ -1,12 +1,14 @@
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::domain::{
-    Application, LunNumber, MAX_RESTARTS, Mount, MountOption, MoveProblem, MoveState, Name, OnFailure, OnServerLoss,
-    PhaseTime, ProfileMove, Recovery, ResourceKind,
+    Application, LunNumber, MAX_DEPENDENCIES, MAX_RESTARTS, Mount, MountOption, MoveProblem, MoveState, Name,
+    OnFailure, OnServerLoss, PhaseTime, ProfileMove, Recovery, ResourceKind,
 };
 use crate::grpc::v1;
 
-use super::{Path, Problems, parse_name, read_grace, read_map, reference, resource_name, timestamp, write_grace};
+use super::{
+    Path, Problems, parse_name, parse_reference, read_grace, read_map, reference, resource_name, timestamp, write_grace,
+};
 
 /// A GPT has this many partition entries by default.
 const MAX_PARTITION: u8 = 128;
@@ -25,11 +27,12 @@ pub struct ApplicationFields {
     pub spare_old_server: bool,
     pub maintenance: bool,
     pub quorum_grace: Option<prost_types::Duration>,
+    pub after: Vec<String>,
 }
 
 pub fn write_application(application: &Application) -> ApplicationFields {
     let Application { mounts, service, on_server_loss, spare_labels, vm, recovery } = application;
-    let Recovery { on_failure, max_restarts, apart, spare_old_server, maintenance, quorum_grace } = recovery;
+    let Recovery { on_failure, max_restarts, apart, spare_old_server, maintenance, quorum_grace, after } = recovery;
     let on_failure = match on_failure {
         OnFailure::Nothing => v1::OnFailure::Nothing,
         OnFailure::Restart => v1::OnFailure::Restart,
@@ -51,6 +54,7 @@ pub fn write_application(application: &Application) -> ApplicationFields {
         spare_old_server: *spare_old_server,
         maintenance: *maintenance,
         quorum_grace: quorum_grace.map(write_grace),
+        after: after.iter().map(|name| resource_name(ResourceKind::Profile, name)).collect(),
     }
 }
 
@@ -67,6 +71,7 @@ pub fn read_application(fields: ApplicationFields, at: &Path<'_>, problems: &mut
         spare_old_server,
         maintenance,
         quorum_grace,
+        after,
     } = fields;
     let mounts = read_map(mounts, &at.field("mounts"), problems, read_mount);
     let service = read_optional_name(&service, &at.field("service"), problems);
@@ -83,6 +88,7 @@ pub fn read_application(fields: ApplicationFields, at: &Path<'_>, problems: &mut
         Some(grace) => read_grace(grace, &at.field("quorum_grace"), problems).map(Some),
         None => Some(None),
     };
+    let after = read_dependencies(&after, &at.field("after"), problems);
     let recovery = Recovery {
         on_failure: on_failure?,
         max_restarts: max_restarts?,
@@ -90,6 +96,7 @@ pub fn read_application(fields: ApplicationFields, at: &Path<'_>, problems: &mut
         spare_old_server,
         maintenance,
         quorum_grace: quorum_grace?,
+        after: after?,
     };
     Some(Application {
         mounts: mounts?,
@@ -103,6 +110,14 @@ pub fn read_application(fields: ApplicationFields, at: &Path<'_>, problems: &mut
 
 fn read_optional_name(text: &str, at: &Path<'_>, problems: &mut Problems) -> Option<Option<Name>> {
     if text.is_empty() { Some(None) } else { parse_name(text, at, problems).map(Some) }
+}
+
+fn read_dependencies(names: &[String], at: &Path<'_>, problems: &mut Problems) -> Option<BTreeSet<Name>> {
+    if names.len() > MAX_DEPENDENCIES {
+        problems.add(at, format!("has {} profiles; the limit is {MAX_DEPENDENCIES}", names.len()));
+        return None;
+    }
+    names.iter().map(|name| parse_reference(ResourceKind::Profile, name, at, problems)).collect()
 }
 
 fn read_on_failure(value: i32) -> Result<OnFailure, &'static str> {
@@ -122,14 +137,18 @@ fn read_max_restarts(value: u32) -> Result<Option<u32>, String> {
     }
 }
 
-fn write_mount(Mount { vhba, lun, partition, read_only, options }: &Mount) -> v1::Mount {
+fn write_mount(Mount { vhba, lun, partition, read_only, options, raw }: &Mount) -> v1::Mount {
     let options = options.iter().map(ToString::to_string).collect();
     let partition = partition.map_or(0, u32::from);
-    v1::Mount { vhba: vhba.to_string(), lun: lun.get().into(), partition, read_only: *read_only, options }
+    v1::Mount { vhba: vhba.to_string(), lun: lun.get().into(), partition, read_only: *read_only, options, raw: *raw }
 }
 
 fn read_mount(message: v1::Mount, at: &Path<'_>, problems: &mut Problems) -> Option<Mount> {
-    let v1::Mount { vhba, lun, partition, read_only, options } = message;
+    let v1::Mount { vhba, lun, partition, read_only, options, raw } = message;
+    if raw && (read_only || !options.is_empty()) {
+        problems.add(&at.field("raw"), "a raw disk is not mounted, so it cannot be read-only or have options");
+        return None;
+    }
     let options: Result<_, _> = options.iter().map(|option| option.parse::<MountOption>()).collect();
     let options = problems.check(&at.field("options"), options);
     let vhba = parse_name(&vhba, &at.field("vhba"), problems);
@@ -137,7 +156,14 @@ fn read_mount(message: v1::Mount, at: &Path<'_>, problems: &mut Problems) -> Opt
     let number = u8::try_from(partition).ok().filter(|it| *it <= MAX_PARTITION);
     let out_of_range = || format!("{partition} is out of range; use 1 to {MAX_PARTITION}, or 0 for the whole LUN");
     let number = problems.check(&at.field("partition"), number.ok_or_else(out_of_range));
-    Some(Mount { vhba: vhba?, lun: lun?, partition: Some(number?).filter(|it| *it > 0), read_only, options: options? })
+    Some(Mount {
+        vhba: vhba?,
+        lun: lun?,
+        partition: Some(number?).filter(|it| *it > 0),
+        read_only,
+        options: options?,
+        raw,
+    })
 }
 
 pub fn write_profile_move(profile: &Name, record: &ProfileMove) -> v1::ProfileMove {

@@ -31,6 +31,7 @@ pub fn write_profile(profile: &Profile, stamp: Stamp) -> v1::Profile {
         spare_old_server,
         maintenance,
         quorum_grace,
+        after,
     } = write_application(application);
     let modified = stamp.modified;
     let there = |id: &AdapterId| {
@@ -56,6 +57,7 @@ pub fn write_profile(profile: &Profile, stamp: Stamp) -> v1::Profile {
         spare_old_server,
         maintenance,
         quorum_grace,
+        after,
         stopped: profile.is_stopped(),
         application: None,
         last_move: last_move.as_ref().map(|it| write_profile_move(name, it)),

@@ -23,6 +23,7 @@ pub fn write_template(template: &Template, stamp: Stamp) -> v1::Template {
         spare_old_server,
         maintenance,
         quorum_grace,
+        after,
     } = write_application(application);
     let mode = match mode {
         TemplateMode::Initial => v1::TemplateMode::Initial,
@@ -44,6 +45,7 @@ pub fn write_template(template: &Template, stamp: Stamp) -> v1::Template {
         spare_old_server,
         maintenance,
         quorum_grace,
+        after,
         etag: etag(stamp.modified),
         create_time: Some(timestamp(stamp.created_at)),
         update_time: Some(timestamp(stamp.modified_at)),
@@ -68,6 +70,7 @@ pub fn read_template(message: v1::Template, name: Name, at: &Path<'_>, problems:
         spare_old_server,
         maintenance,
         quorum_grace,
+        after,
         etag: _,
         create_time: _,
         update_time: _,
@@ -90,6 +93,7 @@ pub fn read_template(message: v1::Template, name: Name, at: &Path<'_>, problems:
             spare_old_server,
             maintenance,
             quorum_grace,
+            after,
         },
         at,
         problems,

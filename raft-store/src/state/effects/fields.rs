@@ -76,7 +76,7 @@ fn label_fields<'a>(name: &'a str, labels: &'a Labels) -> impl Iterator<Item = F
 impl Described for Application {
     fn fields(&self) -> Vec<Field> {
         let Application { mounts, service, on_server_loss, spare_labels, vm, recovery } = self;
-        let Recovery { on_failure, max_restarts, apart, spare_old_server, maintenance, quorum_grace } = recovery;
+        let Recovery { on_failure, max_restarts, apart, spare_old_server, maintenance, quorum_grace, after } = recovery;
         let mut fields: Vec<Field> = mounts.iter().map(|(name, it)| field(format!("mounts[{name}]"), it)).collect();
         fields.extend(optional("service", service));
         fields.extend((*on_server_loss == OnServerLoss::Spare).then(|| field("on_server_loss", "spare")));
@@ -88,6 +88,7 @@ impl Described for Application {
         fields.extend(spare_old_server.then(|| field("spare_old_server", true)));
         fields.extend(maintenance.then(|| field("maintenance", true)));
         fields.extend(optional("quorum_grace", quorum_grace));
+        fields.extend(after.iter().map(|name| field(format!("after[{name}]"), true)));
         fields
     }
 }

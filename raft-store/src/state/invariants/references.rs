@@ -1,6 +1,6 @@
 //! Invariant: every referenced resource exists. (For homes see `homes`; for the pools of identities, `pools`.)
 
-use twinrail_proto::domain::{AccessList, Lan, Pool, QosPolicy, ResourceKey, San, Server, Template};
+use twinrail_proto::domain::{AccessList, Lan, Pool, Profile, QosPolicy, ResourceKey, San, Server, Template};
 
 use crate::state::State;
 use crate::state::index::occupied;
@@ -24,6 +24,7 @@ pub(super) fn check(state: &State) -> Vec<String> {
     for profile in state.profiles().values().map(|versioned| &versioned.value) {
         let by = || format!("profiles/{}", profile.name);
         named.extend(profile.template.iter().map(|template| (by(), Template::key(template))));
+        named.extend(profile.application.recovery.after.iter().map(|other| (by(), Profile::key(other))));
         named.extend(occupied(profile).map(|server| (by(), Server::key(server))));
         named.extend(profile.vnics.values().map(|vnic| (by(), Lan::key(&vnic.settings.lan))));
         named.extend(profile.vhbas.values().map(|vhba| (by(), San::key(&vhba.san))));

@@ -9,6 +9,7 @@ mod checks;
 mod claims;
 pub(super) mod delegation;
 mod delete;
+mod dependencies;
 mod directors;
 mod homes;
 mod move_records;
@@ -58,6 +59,7 @@ pub(super) fn run<'a>(draft: &mut Draft<'a>, command: &'a Command) -> Result<(),
     addresses::settle(draft)?;
     delegation::check_edited(draft)?;
     vms::check_edited(draft)?;
+    dependencies::check_edited(draft)?;
     applications::check_edited(draft)
 }
 

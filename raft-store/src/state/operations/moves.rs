@@ -4,13 +4,15 @@
 //!   planned:      Stop ──▶ Release ──▶ (CompleteRelease) ──▶ Finish
 //!                   └──▶ Finish              └──▶ Return ──▶ Release ──▶ (CompleteRelease) ──▶ Finish
 //!   lost server:  Replace ──▶ (CompleteRelease) ──▶ Finish,  or Stay
-//!   failure:      Relocate ──▶ Release ──▶ (CompleteRelease) ──▶ Finish
+//!   failure:      Relocate or Revert ──▶ Release ──▶ (CompleteRelease) ──▶ Finish
 //!   live:         Prepare ──▶ Switch ──▶ (CompleteRelease)
 //! ```
 //!
 //! Every way to another server passes through the ordinary release, which fences the old one.
 
-use twinrail_proto::domain::{Binding, BindingPhase, MoveState, Name, PendingRelease, Profile, ProfileMove, Revision};
+use twinrail_proto::domain::{
+    Binding, BindingPhase, MoveProblem, MoveState, Name, PendingRelease, Profile, ProfileMove, Revision,
+};
 
 use super::bindings::releasable;
 use super::move_records::{begin, cut, file, finish, keep, new, of_loss, supersede, with_steps};
@@ -65,10 +67,11 @@ pub(super) fn advance(
         }
         (MoveStep::Relocate { spare, failure, force }, None, BindingPhase::Active) => {
             recovery::note_failure(draft, profile, &binding.server)?;
-            stop(draft, profile, Some(spare), *force)?;
-            let record =
-                ProfileMove { to: Some(spare.clone()), failure: Some(cut(failure)), ..new(draft, binding.server) };
-            keep(draft, profile, record)
+            leave_after_failure(draft, profile, binding.server, spare, failure, *force)
+        }
+        (MoveStep::Revert { to, failure, force }, None, BindingPhase::Active) => {
+            recovery::note_return(draft, profile, &binding.server, to)?;
+            leave_after_failure(draft, profile, binding.server, to, failure, *force)
         }
         (MoveStep::Prepare { to }, None, BindingPhase::Active) => vms::prepare(draft, profile, to),
         (MoveStep::Prepare { .. }, ..) => Err(Rejection::MoveInProgress { profile: profile.clone() }),
@@ -77,6 +80,18 @@ pub(super) fn advance(
         }
         _ => Err(Rejection::StaleMove { profile: profile.clone() }),
     }
+}
+
+fn leave_after_failure(
+    draft: &mut Draft<'_>,
+    profile: &Name,
+    from: Name,
+    to: &Name,
+    failure: &MoveProblem,
+    force: bool,
+) -> Result<(), Rejection> {
+    stop(draft, profile, Some(to), force)?;
+    keep(draft, profile, ProfileMove { to: Some(to.clone()), failure: Some(cut(failure)), ..new(draft, from) })
 }
 
 fn stop(draft: &mut Draft<'_>, profile: &Name, to: Option<&Name>, force: bool) -> Result<(), Rejection> {

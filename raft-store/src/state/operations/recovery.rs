@@ -55,6 +55,19 @@ pub(super) fn note_failure(draft: &mut Draft<'_>, profile: &Name, server: &Name)
     Ok(())
 }
 
+/// Frees the spare on which the application has not started. The limit on moves does not prevent that.
+pub(super) fn note_return(draft: &mut Draft<'_>, profile: &Name, spare: &Name, to: &Name) -> Result<(), Rejection> {
+    let returning = draft.edit::<Profile>(profile)?;
+    let failed_on = &mut returning.service_state.failed_on;
+    if failed_on.len() < MAX_RECOVERY_MOVES {
+        failed_on.push(spare.clone());
+    }
+    if returning.application.recovery.spare_old_server {
+        draft.edit::<Server>(to)?.spare = false;
+    }
+    Ok(())
+}
+
 /// Follows a release. An operator's move resets the limit on moves, and an automatic one may leave a new spare.
 pub(super) fn on_left(draft: &mut Draft<'_>, profile: &Name, server: &Name) -> Result<(), Rejection> {
     let moved = draft.edit::<Profile>(profile)?;

@@ -62,8 +62,7 @@ pub(super) fn rename(
             let user = take::<User>(draft, from, if_match)?;
             return draft.create(User { name: to.clone(), ..user });
         }
-        // Nothing refers to a profile.
-        ResourceKind::Profile => return profile(draft, from, to, if_match),
+        ResourceKind::Profile => profile(draft, from, to, if_match)?,
         ResourceKind::Failover => return Err(invalid("name", "a failover cannot be renamed")),
     }
     let replace = |kind, name: &mut Name| {
@@ -74,7 +73,7 @@ pub(super) fn rename(
     change_each(draft, |profile| visit_profile(profile, replace));
     change_each(draft, |template| visit_template(template, replace));
     change_each(draft, |lan| visit_lan(lan, replace));
-    change_each(draft, |san: &mut San| visit_pools(&mut san.allowed_wwn_pools, replace));
+    change_each(draft, |san: &mut San| visit_set(ResourceKind::Pool, &mut san.allowed_wwn_pools, replace));
     Ok(())
 }
 
@@ -144,6 +143,7 @@ fn change_each<T: StoredResource>(draft: &mut Draft<'_>, change: impl Fn(&mut T)
 
 /// Visits each reference to another resource. Homes are skipped: a director that is a home cannot be renamed.
 fn visit_profile(profile: &mut Profile, visit: impl Fn(ResourceKind, &mut Name)) {
+    visit_set(ResourceKind::Profile, &mut profile.application.recovery.after, &visit);
     profile.template.iter_mut().for_each(|it| visit(ResourceKind::Template, it));
     if let Some(binding) = &mut profile.binding {
         visit(ResourceKind::Server, &mut binding.server);
@@ -179,6 +179,7 @@ fn visit_profile(profile: &mut Profile, visit: impl Fn(ResourceKind, &mut Name))
 }
 
 fn visit_template(template: &mut Template, visit: impl Fn(ResourceKind, &mut Name)) {
+    visit_set(ResourceKind::Profile, &mut template.application.recovery.after, &visit);
     for vnic in template.vnics.values_mut() {
         visit(ResourceKind::Lan, &mut vnic.settings.lan);
         vnic.settings.qos.iter_mut().for_each(|it| visit(ResourceKind::QosPolicy, it));
@@ -195,12 +196,12 @@ fn visit_template(template: &mut Template, visit: impl Fn(ResourceKind, &mut Nam
 
 fn visit_lan(lan: &mut Lan, visit: impl Fn(ResourceKind, &mut Name)) {
     lan.limits.access_list.iter_mut().for_each(|it| visit(ResourceKind::AccessList, it));
-    visit_pools(&mut lan.limits.allowed_mac_pools, visit);
+    visit_set(ResourceKind::Pool, &mut lan.limits.allowed_mac_pools, visit);
 }
 
-fn visit_pools(pools: &mut BTreeSet<Name>, visit: impl Fn(ResourceKind, &mut Name)) {
-    for mut pool in std::mem::take(pools) {
-        visit(ResourceKind::Pool, &mut pool);
-        pools.insert(pool);
+fn visit_set(kind: ResourceKind, names: &mut BTreeSet<Name>, visit: impl Fn(ResourceKind, &mut Name)) {
+    for mut name in std::mem::take(names) {
+        visit(kind, &mut name);
+        names.insert(name);
     }
 }

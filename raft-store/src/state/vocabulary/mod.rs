@@ -119,6 +119,7 @@ impl Level for MoveStep {
             Self::Finish { steps, problem } => release_0_3(steps.level().max(problem.level())),
             Self::Stay { problem, silent_ms: _ } => release_0_3(problem.level()),
             Self::Relocate { spare: _, failure, force: _ } => Vocabulary::RELEASE_0_4.max(failure.level()),
+            Self::Revert { to: _, failure, force: _ } => Vocabulary::RELEASE_0_5.max(failure.level()),
             Self::Switch(target) => release_0_3(target.level()),
         }
     }

@@ -209,13 +209,14 @@ levels! {
         ])
     }
     Mount {
-        Self { vhba: _, lun: _, partition: _, read_only: _, options } => {
-            RELEASE_0_3.max(RELEASE_0_4.when(!options.is_empty()))
+        Self { vhba: _, lun: _, partition: _, read_only: _, options, raw } => {
+            highest([RELEASE_0_3, RELEASE_0_4.when(!options.is_empty()), Vocabulary::RELEASE_0_5.when(*raw)])
         }
     }
     Recovery {
-        Self { on_failure, max_restarts, apart, spare_old_server, maintenance, quorum_grace } => highest([
+        Self { on_failure, max_restarts, apart, spare_old_server, maintenance, quorum_grace, after } => highest([
             on_failure.level(),
+            Vocabulary::RELEASE_0_5.when(!after.is_empty()),
             RELEASE_0_4.when(quorum_grace.is_some()),
             RELEASE_0_4.when(max_restarts.is_some() || apart.is_some() || *spare_old_server || *maintenance),
         ])

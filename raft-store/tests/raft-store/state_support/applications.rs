@@ -19,6 +19,7 @@ pub fn application(words: &mut Line<'_>) -> Application {
                 lun: LunNumber::new(parse(lun)).unwrap(),
                 partition: None,
                 read_only: false,
+                raw: false,
                 options: [].into(),
             },
         )
@@ -33,6 +34,7 @@ pub fn application(words: &mut Line<'_>) -> Application {
             on_failure: if words.flag("restart") { OnFailure::Restart } else { OnFailure::Nothing },
             apart: words.option("apart").map(|group| name(&group)),
             quorum_grace: words.option("grace").map(|grace| parse(&grace)),
+            after: std::iter::from_fn(|| words.option("after")).map(|other| name(&other)).collect(),
             ..Recovery::default()
         },
     }
