@@ -25,6 +25,7 @@
 //! | [`release`] | when a profile that leaves a server may start on another | "Release before activation" |
 //! | [`permit`] | how long a protected service may run, and when it has certainly stopped | "One writer, one service" |
 //! | [`spares`] | when a server is lost, and which spare takes its profiles | "Release before activation" |
+//! | [`application`] | the order in which a server mounts, starts, stops, kills and unmounts | "One writer, one service" |
 //! | [`recovery`] | when a server restarts a failed service, and when it gives up | none |
 //! | [`agent`] | an adapter's route | "Plan, commit, execute", "Switch without waiting", "Release before activation" |
 //! | [`ahead`] | which director a server uses before a commit | "Switch without waiting" |
@@ -37,6 +38,7 @@
 
 pub mod agent;
 pub mod ahead;
+pub mod application;
 pub mod detector;
 pub mod election;
 pub mod grace;

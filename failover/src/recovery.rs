@@ -15,6 +15,9 @@ use crate::Moment;
 pub const STABLE_AFTER: Duration = Duration::from_secs(300);
 /// An application may notice an outage only after it has ended.
 pub const AFTERMATH: Duration = Duration::from_secs(30);
+/// The longest pause between the attempts that are not counted, so that an application follows the end of an outside
+/// fault within 90 s.
+pub const SLOW_RETRY: Duration = Duration::from_secs(60);
 /// The first attempt has no pause. The pauses of the others double from 2 s up to this.
 const LONGEST_PAUSE: Duration = Duration::from_secs(10);
 
@@ -25,7 +28,7 @@ pub struct Condition {
     pub is_stable: bool,
     /// It has not worked since it came to this server, and another server may do better.
     pub never_started: bool,
-    /// The service has failed, and no restart is left.
+    /// The service has failed and no restart is left, or this server cannot start it at all.
     pub is_exhausted: bool,
 }
 
@@ -104,6 +107,31 @@ impl Attempts {
             0 => Duration::ZERO,
             used => Duration::from_secs(2_u64.saturating_pow(used)).min(LONGEST_PAUSE),
         }
+    }
+}
+
+/// The pauses between attempts that have no limit.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Backoff {
+    attempts: u32,
+    failed_since: Option<Moment>,
+}
+
+impl Backoff {
+    /// Call this regularly after a failure, and try again when it returns true. The pauses double from `first`.
+    pub fn is_due(&mut self, first: Duration, longest: Duration, now: Moment) -> bool {
+        let pause = first.saturating_mul(2_u32.saturating_pow(self.attempts)).min(longest);
+        let is_due = now.since(*self.failed_since.get_or_insert(now)) >= pause;
+        if is_due {
+            *self = Self { attempts: self.attempts.saturating_add(1), failed_since: None };
+        }
+        is_due
+    }
+
+    /// The same, but the first attempt has no pause, and the others double from 2 s up to [`SLOW_RETRY`].
+    pub fn is_due_soon(&mut self, now: Moment) -> bool {
+        let first = if self.attempts == 0 { Duration::ZERO } else { Duration::from_secs(1) };
+        self.is_due(first, SLOW_RETRY, now)
     }
 }
 

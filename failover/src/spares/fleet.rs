@@ -110,10 +110,23 @@ impl<'a> Fleet<'a> {
         profiles.iter().filter_map(moving).chain(place(self.spares.clone(), vec![others.collect()], &[])).collect()
     }
 
-    /// The spare for a profile whose application has failed on a running server.
+    /// The spare for a profile whose application has failed on a running server. The profiles of silent servers have
+    /// the first claim, because their absence may be the cause of the failure.
     pub fn relocate(&self, profile: &'a Profile) -> Result<&'a Name, MoveProblem> {
-        let choose = |spares| place(spares, vec![vec![profile]], &[]).remove(0).target;
-        choose(self.spares.clone()).or_else(|_| choose(unlimited(&self.spares)))
+        let choose = |spares: &[Host<'a>]| {
+            let among = |spares| place(spares, vec![vec![profile]], &[]).remove(0).target;
+            among(spares.to_vec()).or_else(|_| among(unlimited(spares)))
+        };
+        let wanted = choose(&self.spares)?;
+        let silent = self.hosts.iter().filter(|(_, host)| host.offer.is_none());
+        let mut waiting: Vec<Group<'a>> = silent.map(|(server, _)| self.movable_on(server)).collect();
+        let claims = fill(&mut unlimited(&self.spares), &mut waiting, &[vec![profile]]);
+        let claimant = |spare: &Name| claims.iter().find(|claim| claim.target == Ok(spare)).map(|claim| claim.profile);
+        let Some(first) = claimant(wanted) else { return Ok(wanted) };
+        let unclaimed = self.spares.iter().filter(|spare| claimant(&spare.server.name).is_none());
+        choose(&unclaimed.cloned().collect::<Vec<_>>()).map_err(|_| {
+            problem(NO_SPARE, format!("the spare {wanted} is kept for profile {}, whose server is silent", first.name))
+        })
     }
 
     pub(super) fn movable_on(&self, server: &Name) -> Group<'a> {

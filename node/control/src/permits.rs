@@ -128,17 +128,15 @@ impl Permits {
     /// this release.
     pub fn end_of(&mut self, release: &Complete, state: &State, leases: &Grantor, now: Moment) -> Moment {
         self.scan(state, now);
-        if !self.releasing.contains_key(&release.profile) {
-            return now;
-        }
+        let profile = state.profiles().get(&release.profile);
+        let Some(profile) = profile.filter(|_| self.releasing.contains_key(&release.profile)) else { return now };
         let fenced_at = *self.fenced.entry((release.profile.clone(), release.revision)).or_insert(now);
-        let grace = state.profiles().get(&release.profile).map(|profile| state.grace_of(&profile.value));
         let last_grant = |(director, record): (&Name, &Versioned<Director>)| {
             let reported = self.reports.get(director).and_then(|(came, report)| {
                 let last = report.get(&release.profile).filter(|last| last.revision == release.revision)?;
                 Some(*came - last.age)
             });
-            let grace = state.possible_grace_at(&record.value, grace.unwrap_or_default());
+            let grace = state.possible_grace_for(&record.value, &profile.value);
             reported.unwrap_or_else(|| (leases.ends_at(director) + grantor_wait(grace.duration())).min(fenced_at))
         };
         state.directors().iter().map(last_grant).fold(self.unknown_until, Moment::max) + self.longest.0

@@ -13,9 +13,9 @@ use crate::permits::needs_permit;
 
 /// One of the failed directors that may be serving the server at its old addresses, under a grace.
 pub fn possible_home<'a>(state: &State, server: &Name, mut failed: impl Iterator<Item = &'a Name>) -> Option<&'a Name> {
-    let grace = state.profiles_on(server).map(|profile| state.grace_of(profile)).max()?;
     let may_serve = |name: &&Name| {
-        state.directors().get(name).is_some_and(|director| !state.possible_grace_at(&director.value, grace).is_none())
+        let Some(director) = state.directors().get(name) else { return false };
+        state.profiles_on(server).any(|profile| !state.possible_grace_for(&director.value, profile).is_none())
     };
     failed.find(may_serve).filter(|_| !state.servers_off().contains_key(server))
 }

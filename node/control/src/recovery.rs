@@ -6,9 +6,11 @@
 //! |---|---|
 //! | has no restart left, and `on_failure` is `move` | `Relocate` to a spare on which it has not failed |
 //! | has never started after an automatic move | the same, whatever `on_failure` is |
+//! | has never started after a move for a failure, and has no further spare | `Revert` to its first server, if that fits |
 //! | is stable after such moves | `Settle`, which resets their limit |
 //!
-//! Nothing happens in maintenance, or while another move is under way. [`moves`](crate::moves) does the other steps.
+//! Nothing happens in maintenance, or while another move is under way. A move that is only pending is replaced.
+//! [`moves`](crate::moves) does the other steps.
 
 use twinrail_failover::permit;
 use twinrail_failover::recovery::Condition;
@@ -55,10 +57,16 @@ impl Recoveries {
                 });
             }
             let profile = &state.profiles().get(name)?.value;
-            let spare = next_spare(state, agents, profile).ok()?;
+            let failure = observed.failure.clone()?;
             // Only a permit keeps a service that cannot be stopped from running twice.
-            let step =
-                MoveStep::Relocate { spare, failure: observed.failure.clone()?, force: permit::is_needed(profile) };
+            let force = permit::is_needed(profile);
+            let step = match next_spare(state, agents, profile) {
+                Ok(spare) => MoveStep::Relocate { spare, failure, force },
+                Err(_) if observed.condition.never_started => {
+                    MoveStep::Revert { to: first_server(state, agents, profile)?, failure, force }
+                }
+                Err(_) => return None,
+            };
             Some(Operation::AdvanceMove { profile: name.clone(), step, if_match })
         })
     }
@@ -68,7 +76,11 @@ impl Recoveries {
 pub fn wants_spare(state: &State, profile: &Profile, condition: Condition) -> bool {
     let Some(binding) = &profile.binding else { return false };
     let settings = &profile.application.recovery;
-    let is_moving = binding.phase != BindingPhase::Active || Stage::of(profile).is_some();
+    let is_moving = match Stage::of(profile) {
+        Some(Stage::Pending(release)) => release.to.is_none(),
+        Some(_) => true,
+        None => binding.phase != BindingPhase::Active,
+    };
     if is_moving || settings.maintenance || state.level() < Vocabulary::RELEASE_0_4 {
         return false;
     }
@@ -86,6 +98,16 @@ pub fn next_spare(state: &State, agents: &Agents, profile: &Profile) -> Result<N
     let servers: Vec<&str> = failed_on.iter().map(Name::as_str).collect();
     let text = format!("no automatic move is left, after failures on {}", servers.join(", "));
     Err(MoveProblem { reason: "REASON_RECOVERY_EXHAUSTED".to_owned(), text })
+}
+
+/// The server on which the application first failed, if the profile has left it for that reason and fits there.
+fn first_server(state: &State, agents: &Agents, profile: &Profile) -> Option<Name> {
+    let follows_failure = profile.last_move.as_deref().is_some_and(|record| record.failure.is_some());
+    let first = profile.service_state.failed_on.first()?;
+    if !follows_failure || state.level() < Vocabulary::RELEASE_0_5 || !state.servers().contains_key(first) {
+        return None;
+    }
+    fleet(state, agents).evacuate(&[profile], Some(first)).pop()?.target.ok().cloned()
 }
 
 #[cfg(test)]

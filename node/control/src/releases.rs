@@ -80,10 +80,9 @@ impl ReleaseBook {
 }
 
 fn graces(state: &State, profile: &Profile, server: &Name) -> Graces {
-    let grace = state.grace_of(profile);
     let mut directors = BTreeMap::new();
     for (name, director) in state.directors() {
-        let possible = state.possible_grace_at(&director.value, grace);
+        let possible = state.possible_grace_for(&director.value, profile);
         directors.extend((!possible.is_none()).then(|| (name.clone(), possible.duration())));
     }
     // While a replaced machine has profiles, a confirmation is about that machine and not about the new one.

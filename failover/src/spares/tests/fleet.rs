@@ -306,3 +306,19 @@ fn maintenance_stops_a_takeover_but_not_an_evacuation() {
     assert_eq!(evacuate(None), "a x1");
     assert_eq!(evacuate(Some(&name("s2"))), "a: s2 has profile b, from which it is kept apart");
 }
+
+#[test]
+fn a_silent_server_has_the_first_claim_on_a_spare() {
+    for (text, expected) in [
+        ("x1, web s2", "web x1"),
+        ("s4 off, x1, web s2, db s4", "web: the spare x1 is kept for profile db, whose server is silent"),
+        ("s4 off, x1, x2, web s2, db s4", "web x2"),
+        ("s4 off, x1 rack=r1, x2, web s2 rack=r1, db s4", "web x1"),
+        ("s4 off, x1, web s2, db s4 rack=r1", "web x1"),
+        ("s4 off, x1, web s2, db s4 maintenance", "web x1"),
+    ] {
+        let cluster = Cluster::parse(text);
+        let profile = &cluster.profiles[0];
+        assert_eq!(show(vec![Decision { profile, target: cluster.fleet().relocate(profile) }]), expected, "{text}");
+    }
+}

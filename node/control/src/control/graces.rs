@@ -137,8 +137,8 @@ impl Control {
     pub fn delayed_replacements(&self, state: &State) -> BTreeMap<Name, Wait> {
         let failed: Vec<_> = self.failed_directors().iter().filter_map(|name| state.directors().get(name)).collect();
         let would_wait = |profile: &&Profile| {
-            let grace = state.grace_of(profile);
-            is_protected(profile) && failed.iter().any(|found| !state.possible_grace_at(&found.value, grace).is_none())
+            is_protected(profile)
+                && failed.iter().any(|found| !state.possible_grace_for(&found.value, profile).is_none())
         };
         let profiles = state.profiles().values().map(|profile| &profile.value).filter(would_wait);
         let servers = profiles.filter_map(|profile| Some((profile.binding.as_ref()?.server.clone(), Wait::Grace)));

@@ -1,7 +1,7 @@
 //! The profile `db` on s1, and the spares s2 to s6.
 
 use twinrail_failover::spares::{Defined, Offer};
-use twinrail_proto::domain::{Application, RailAddresses, Recovery, Revision, Server};
+use twinrail_proto::domain::{Application, PendingRelease, RailAddresses, Recovery, Revision, Server};
 use twinrail_raft_store::state::{Command, ProfileSpec};
 
 use super::*;
@@ -143,4 +143,26 @@ fn only_the_current_report_of_its_own_server_moves_a_profile_that_asks_for_it() 
     let bench = Bench::new(moving());
     assert_eq!(bench.decide(&name("s2"), bench.revision(), EXHAUSTED), None);
     assert_eq!(bench.decide(&name("s1"), Revision(1), EXHAUSTED), None);
+}
+
+#[test]
+fn a_move_that_did_not_help_is_undone_once() {
+    for (spares, expected) in [("s2", ["s2", "s1", "s1", "s1", "s1"]), ("s6", ["s2", "s3", "s4", "s1", "s1"])] {
+        let mut bench = Bench::new(Recovery { spare_old_server: true, ..moving() });
+        bench.agents.retain(|server, _| server.as_str() <= spares);
+        let reports = [EXHAUSTED, NEVER_STARTED, NEVER_STARTED, NEVER_STARTED, NEVER_STARTED];
+        assert_eq!(reports.map(|condition| bench.after(condition)), expected);
+        assert_eq!(["s1", "s2"].map(|server| bench.state.servers()[&name(server)].value.spare), [false, true]);
+    }
+}
+
+#[test]
+fn a_pending_move_does_not_keep_a_failed_application_from_its_spare() {
+    for (to, expected) in [(Some(name("s6")), "s2"), (None, "s1")] {
+        let mut bench = Bench::new(moving());
+        let release = PendingRelease { to, force: false, stopping_since: None };
+        bench.agents.remove(&name("s6"));
+        bench.apply(Operation::DeferRelease { profile: name("db"), release, if_match: None });
+        assert_eq!(bench.after(EXHAUSTED), expected);
+    }
 }
