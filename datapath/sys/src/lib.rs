@@ -87,7 +87,7 @@ pub use shared_memory::SharedMemory;
 pub use socket::{mark_control, mark_control_stream, set_priority, unlimit_send_buffer};
 pub use tap::{Tap, create_infiniband_tun};
 pub use tcp::{begin_connection, discard_on_close, listen_on_rail, tune_tcp};
-pub use thread::{run_at_normal_priority, set_batching, set_nice, set_realtime};
+pub use thread::{reset_inherited_settings, set_batching, set_nice, set_realtime};
 pub use timer::TimerFd;
 pub use udp::{Refusal, UdpSocket};
 pub use virtual_link::{LinkFacts, create_pair, create_tunnel, link_facts, remove_link, set_link_alias, set_link_up};

@@ -2,6 +2,8 @@ use std::io;
 use std::os::unix::process::CommandExt;
 use std::process::Command;
 
+use rustix::fs::{Mode, OFlags};
+
 use crate::check;
 
 /// Sets the niceness of the calling thread alone. Values below 0 need CAP_SYS_NICE.
@@ -31,12 +33,18 @@ pub fn set_batching(batching: bool) -> io::Result<()> {
     check(unsafe { libc::sched_setscheduler(0, to, &raw const none) }).map(drop)
 }
 
-/// Keeps a child from inheriting this thread's raised priority, and its exemption from the limits on dirty pages.
-pub fn run_at_normal_priority(command: &mut Command) {
+/// Keeps a child from inheriting what this process needs to serve disks: its priority, its exemptions from the OOM
+/// killer and from the limits on dirty pages, and its allocator's refusal of transparent huge pages.
+pub fn reset_inherited_settings(command: &mut Command) {
+    command.env_remove("RDMAV_ALLOW_DISASSOC_DESTROY");
     let reset = || {
         // Each call fails only without the capability that the parent needed for the opposite change.
         _ = set_nice(0);
+        _ = set_batching(false);
         _ = rustix::process::configure_io_flusher_behavior(false);
+        _ = rustix::thread::disable_transparent_huge_pages(false);
+        let adjustment = rustix::fs::open(c"/proc/self/oom_score_adj", OFlags::WRONLY | OFlags::CLOEXEC, Mode::empty());
+        _ = adjustment.and_then(|file| rustix::io::write(file, b"0"));
         Ok(())
     };
     // SAFETY: the closure only makes system calls. It does not allocate or lock.

@@ -154,6 +154,7 @@ fn profile(
         stopped: _,
         started_at: _,
         restarted_at: _,
+        after: _,
         name,
         revision,
         releasing,

@@ -1,100 +1,164 @@
 //! Runs an application's health check once.
 
-use std::io;
+use std::fmt::Display;
+use std::io::{self, ErrorKind};
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
 use http::Uri;
-use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
-use tokio::net::TcpStream;
+use rustix::io::Errno;
+use tokio::net::{TcpStream, lookup_host};
 use tokio::process::Command;
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout_at};
 use twinrail_common::config::{CheckConfig, CheckTarget};
-use twinrail_datapath::run_at_normal_priority;
+use twinrail_datapath::reset_inherited_settings;
 
-use super::command::tool;
+use super::command::{Ending, after, run_tool};
+use super::http_get::get;
 
-/// Only the status line of a response is read, up to this many bytes.
-const LONGEST_STATUS_LINE: u64 = 200;
+/// A shell exits with these if it cannot execute a program, or does not find it.
+const NOT_EXECUTED: [i32; 2] = [126, 127];
+
+#[derive(Debug, PartialEq)]
+pub enum Failure {
+    Service(String),
+    /// The service has answered with the check's `starting_status`.
+    Starting(String),
+    /// The check itself cannot run, so it says nothing about the service.
+    Checker(String),
+}
 
 /// `variables`: the environment of a command.
-pub async fn run(check: &CheckConfig, address: Option<IpAddr>, variables: &[(&str, String)]) -> Result<(), String> {
+pub async fn run(check: &CheckConfig, address: Option<IpAddr>, variables: &[(&str, String)]) -> Result<(), Failure> {
     let limit = Duration::from_secs(check.timeout_s);
-    let (target, result) = match check.target(address)? {
+    let deadline = Instant::now() + limit;
+    let silent =
+        |target: &dyn Display| Failure::Service(format!("{target} did not answer within {} s", limit.as_secs()));
+    let answered = |status: i32, text: String| match check.starting_status {
+        Some(starting) if i32::from(starting) == status => Failure::Starting(text),
+        _ => Failure::Service(text),
+    };
+    match check.target(address).map_err(Failure::Checker)? {
         CheckTarget::Command(program, arguments) => {
             let mut command = Command::new(program);
             command.args(arguments).envs(variables.iter().cloned()).current_dir("/");
-            run_at_normal_priority(command.as_std_mut());
-            return tool(&mut command, "", limit).await.map(drop);
+            reset_inherited_settings(command.as_std_mut());
+            run_tool(&mut command, "", after(limit)).await.map(drop).map_err(|failure| match failure.ending {
+                Ending::NotRun => Failure::Checker(failure.to_string()),
+                Ending::Exited(Some(status)) if NOT_EXECUTED.contains(&status) => Failure::Checker(failure.to_string()),
+                Ending::Exited(Some(status)) => answered(status, failure.to_string()),
+                Ending::Exited(None) | Ending::TimedOut => Failure::Service(failure.to_string()),
+            })
         }
         CheckTarget::Port(address, port) => {
             let socket = SocketAddr::new(address, port);
-            (socket.to_string(), timeout(limit, async { TcpStream::connect(socket).await.map(drop) }).await)
+            let connected = timeout_at(deadline, TcpStream::connect(socket)).await.map_err(|_| silent(&socket))?;
+            connected.map(drop).map_err(|error| not_connected(&socket, &error))
         }
-        CheckTarget::Url(url) => (url.to_string(), timeout(limit, get(&url)).await),
-    };
-    let answered = result.map_err(|_| format!("{target} did not answer within {} s", check.timeout_s))?;
-    answered.map_err(|error| format!("{target}: {error}"))
+        CheckTarget::Url(url) => {
+            let sockets = resolve(&url, deadline).await?;
+            let connected = timeout_at(deadline, TcpStream::connect(&sockets[..])).await.map_err(|_| silent(&url))?;
+            let stream = connected.map_err(|error| not_connected(&url, &error))?;
+            match get(&url, stream, deadline).await.ok_or_else(|| silent(&url))? {
+                // A redirection counts as a success, and is not followed.
+                Ok(status) if status.is_success() || status.is_redirection() => Ok(()),
+                Ok(status) => Err(answered(status.as_u16().into(), format!("{url}: HTTP status {}", status.as_u16()))),
+                Err(error) => Err(Failure::Service(format!("{url}: no HTTP response ({error})"))),
+            }
+        }
+    }
 }
 
-/// A redirection counts as a success, and is not followed.
-async fn get(url: &Uri) -> io::Result<()> {
-    let authority = url.authority().expect("the URL was checked");
-    let mut stream = TcpStream::connect(format!("{}:{}", authority.host(), authority.port_u16().unwrap_or(80))).await?;
-    let query = url.query().map(|query| format!("?{query}")).unwrap_or_default();
-    let request = format!("GET {}{query} HTTP/1.1\r\nHost: {authority}\r\nConnection: close\r\n\r\n", url.path());
-    stream.write_all(request.as_bytes()).await?;
-    let mut line = String::new();
-    BufReader::new(stream).take(LONGEST_STATUS_LINE).read_line(&mut line).await?;
-    let status = line.strip_prefix("HTTP/").and_then(|rest| rest.split_whitespace().nth(1)?.parse::<u16>().ok());
-    match status {
-        Some(200..400) => Ok(()),
-        Some(status) => Err(io::Error::other(format!("HTTP status {status}"))),
-        None => Err(io::Error::other("no HTTP response")),
-    }
+async fn resolve(url: &Uri, deadline: Instant) -> Result<Vec<SocketAddr>, Failure> {
+    let host = url.host().expect("the URL was checked");
+    let found = timeout_at(deadline, lookup_host(format!("{host}:{}", url.port_u16().unwrap_or(80)))).await;
+    let found = found.unwrap_or_else(|_| Err(ErrorKind::TimedOut.into()));
+    found.map(Iterator::collect).map_err(|error| Failure::Checker(format!("cannot resolve {host}: {error}")))
+}
+
+/// The agent may be out of descriptors, memory or ports, or a local firewall may refuse it.
+fn not_connected(target: &dyn Display, error: &io::Error) -> Failure {
+    let own =
+        [Errno::MFILE, Errno::NFILE, Errno::NOMEM, Errno::NOBUFS, Errno::ADDRNOTAVAIL, Errno::ACCESS, Errno::PERM];
+    let is_own = Errno::from_io_error(error).is_some_and(|errno| own.contains(&errno));
+    let text = format!("{target}: {error}");
+    if is_own { Failure::Checker(text) } else { Failure::Service(text) }
 }
 
 #[cfg(test)]
 mod tests {
+    use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
     use tokio::net::TcpListener;
 
     use super::*;
 
+    /// `passed`, or the kind and the text of the failure.
     async fn check(keys: &str) -> String {
         let variables = [("TWINRAIL_PROFILE", "shop".to_owned())];
-        run(&toml::from_str(keys).unwrap(), None, &variables).await.err().unwrap_or("passed".to_owned())
+        match run(&toml::from_str(keys).unwrap(), None, &variables).await {
+            Ok(()) => "passed".to_owned(),
+            Err(Failure::Service(text)) => format!("failed: {text}"),
+            Err(Failure::Starting(text)) => format!("starting: {text}"),
+            Err(Failure::Checker(text)) => format!("unusable: {text}"),
+        }
     }
 
     #[tokio::test]
-    async fn a_command_does_not_inherit_the_agents_priority() {
+    async fn a_command_does_not_inherit_the_agents_settings() {
         twinrail_datapath::Priority::Deciding.take();
-        assert_eq!(check(r#"command = ["/bin/sh", "-c", "nice; test $(nice) -ge 0"]"#).await, "passed");
+        let script = "nice; test $(nice) -ge 0 && grep 'THP_enabled:.1' /proc/self/status";
+        rustix::thread::disable_transparent_huge_pages(true).unwrap();
+        assert_eq!(check(&format!(r#"command = ["/bin/sh", "-c", "{script}"]"#)).await, "passed");
     }
 
     #[tokio::test]
-    async fn a_url_needs_a_good_status_and_a_port_only_a_connection() {
+    async fn a_url_needs_a_good_final_status_and_a_port_only_a_connection() {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let port = listener.local_addr().unwrap().port();
-        let url = format!("url = 'http://{{address}}:{port}/health?all'");
-        for (response, expected) in
-            [("HTTP/1.1 302 Found", "passed"), ("HTTP/1.0 503 Busy", "status 503"), ("220 200", "no HTTP response")]
-        {
+        let url = format!("url = 'http://{{address}}:{port}/health?all'\nstarting_status = 425");
+        let long = format!("HTTP/1.1 200 OK\r\n\r\n{}", "x".repeat(8 << 20));
+        for (response, kind, words) in [
+            ("HTTP/1.1 302 Found\r\n\r\n", "passed", ""),
+            ("HTTP/1.1 200 OK\n", "passed", ""),
+            ("", "failed", "no HTTP response"),
+            ("HTTP/1.1 103 Early Hints\r\nLink: </a>\r\n\r\nHTTP/1.1 200 OK\r\n\r\n", "passed", ""),
+            ("HTTP/1.1 100 Continue\r\n\r\nHTTP/1.1 500 Error\r\n\r\n", "failed", "status 500"),
+            ("HTTP/1.0 200 OK\nnot a header\n\nbody", "passed", ""),
+            ("HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\nshort", "passed", ""),
+            (&long, "passed", ""),
+            ("HTTP/1.0 503 Busy\r\n\r\n", "failed", "status 503"),
+            ("HTTP/1.1 425 Too Early\r\n\r\n", "starting", "status 425"),
+            ("220 200\r\n", "failed", "no HTTP response"),
+        ] {
             let serve = async {
                 let mut stream = BufReader::new(listener.accept().await.unwrap().0);
                 let mut request = String::new();
                 stream.read_line(&mut request).await.unwrap();
                 assert_eq!(request, "GET /health?all HTTP/1.1\r\n");
-                stream.write_all(format!("{response}\r\n").as_bytes()).await.unwrap();
+                while stream.read_line(&mut request).await.unwrap() > 2 {}
+                stream.write_all(response.as_bytes()).await.expect("the check reads the whole response");
             };
-            assert!(tokio::join!(check(&url), serve).0.ends_with(expected), "{response}");
+            let (verdict, ()) = tokio::join!(check(&url), serve);
+            assert!(verdict.starts_with(kind) && verdict.contains(words), "{response:.50}: {verdict}");
         }
         assert!(check(&format!("{url}\ntimeout_s = 1")).await.ends_with("did not answer within 1 s"));
         assert_eq!(check(&format!("port = {port}")).await, "passed");
     }
 
     #[tokio::test]
-    async fn a_command_gets_the_address_and_the_variables() {
-        let failure = check("command = ['/bin/sh', '-c', 'echo $TWINRAIL_PROFILE $0; false', '{address}']").await;
-        assert_eq!(failure, "/bin/sh failed (exit status: 1): shop 127.0.0.1");
+    async fn a_command_that_cannot_run_says_nothing_about_the_service() {
+        for (command, expected) in [
+            ("'/no/such/program'", "unusable: /no/such/program cannot be run"),
+            ("'/dev/null'", "unusable: /dev/null cannot be run"),
+            ("'/bin/sh', '-c', 'no-such-program'", "unusable: /bin/sh failed (exit status: 127)"),
+            ("'/bin/sh', '-c', 'exit 2'", "starting: /bin/sh failed (exit status: 2)"),
+            (
+                "'/bin/sh', '-c', 'echo $TWINRAIL_PROFILE $0; false', '{address}'",
+                "failed: /bin/sh failed (exit status: 1): shop 127.0.0.1",
+            ),
+        ] {
+            let verdict = check(&format!("command = [{command}]\nstarting_status = 2")).await;
+            assert!(verdict.starts_with(expected), "{verdict}");
+        }
     }
 }

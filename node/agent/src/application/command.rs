@@ -1,5 +1,6 @@
 //! Child processes with a timeout, whose output becomes the text of an error.
 
+use std::fmt;
 use std::fs::File;
 use std::io::{self, Read, Seek, SeekFrom, Write};
 use std::process::Stdio;
@@ -8,6 +9,8 @@ use std::time::Duration;
 use rustix::fs::{MemfdFlags, memfd_create};
 use rustix::process::{Pid, Signal, kill_process_group};
 use tokio::process::Command;
+
+use super::logs;
 
 /// How much of the end of a command's output is kept, in bytes.
 const KEPT_OUTPUT: u64 = 600;
@@ -24,34 +27,79 @@ impl Drop for KillOnDrop {
     }
 }
 
-/// Runs the command to its end and returns its output. The error says how it ended, and what it printed.
+/// How a command has failed, and what it printed.
+#[derive(Debug)]
+pub struct Failure {
+    pub ending: Ending,
+    text: String,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub enum Ending {
+    NotRun,
+    TimedOut,
+    /// Without a status, a signal has ended it.
+    Exited(Option<i32>),
+}
+
+impl fmt::Display for Failure {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str(&self.text)
+    }
+}
+
+/// Runs the command to its end and returns its output. It is killed when `timeout` returns, with the time that it had.
 ///
 /// The output goes to a file and not to a pipe, because a daemon that the command starts may inherit it.
-pub async fn run(command: &mut Command, input: &str, timeout: Duration, output: File) -> Result<String, String> {
+pub async fn run(
+    command: &mut Command,
+    input: &str,
+    timeout: impl Future<Output = Duration>,
+    output: File,
+) -> Result<String, Failure> {
     let ended = async {
         command.stdin(holding(input)?).stdout(output.try_clone()?).stderr(output.try_clone()?);
         twinrail_common::process::systemd::VARIABLES.iter().for_each(|it| _ = command.env_remove(it));
         let mut child = command.process_group(0).spawn()?;
         let mut unfinished = KillOnDrop(child.id().and_then(|it| Pid::from_raw(it as i32)));
-        let Ok(status) = tokio::time::timeout(timeout, child.wait()).await else {
-            return Ok(Some(format!("did not finish within {} s", timeout.as_secs())));
+        let status = tokio::select! {
+            biased;
+            status = child.wait() => status?,
+            limit = timeout => return Ok(Some((Ending::TimedOut, format!("did not finish within {} s", limit.as_secs())))),
+            never = logs::keep_trimming(&output) => match never {},
         };
         unfinished.0 = None;
-        io::Result::Ok(Some(status?).filter(|it| !it.success()).map(|it| format!("failed ({it})")))
+        io::Result::Ok((!status.success()).then(|| (Ending::Exited(status.code()), format!("failed ({status})"))))
     };
     match (ended.await, tail(output)) {
         (Ok(None), text) => Ok(text),
-        (Ok(Some(how)), text) if text.is_empty() => Err(how),
-        (Ok(Some(how)), text) => Err(format!("{how}: {text}")),
-        (Err(error), _) => Err(format!("cannot be run: {error}")),
+        (Ok(Some((ending, how))), text) if text.is_empty() => Err(Failure { ending, text: how }),
+        (Ok(Some((ending, how))), text) => Err(Failure { ending, text: format!("{how}: {text}") }),
+        (Err(error), _) => Err(Failure { ending: Ending::NotRun, text: format!("cannot be run: {error}") }),
     }
+}
+
+/// A fixed timeout for [`run`].
+pub async fn after(timeout: Duration) -> Duration {
+    tokio::time::sleep(timeout).await;
+    timeout
 }
 
 /// Runs a system tool. The error names it.
 pub async fn tool(command: &mut Command, input: &str, timeout: Duration) -> Result<String, String> {
+    run_tool(command, input, after(timeout)).await.map_err(|failure| failure.text)
+}
+
+pub async fn run_tool(
+    command: &mut Command,
+    input: &str,
+    timeout: impl Future<Output = Duration>,
+) -> Result<String, Failure> {
     let name = command.as_std().get_program().to_string_lossy().into_owned();
-    let output = memfd_create("output", MemfdFlags::CLOEXEC).map_err(|error| format!("cannot run {name}: {error}"))?;
-    run(command.env("LC_ALL", "C"), input, timeout, output.into()).await.map_err(|error| format!("{name} {error}"))
+    let output = logs::temporary()
+        .map_err(|error| Failure { ending: Ending::NotRun, text: format!("cannot run {name}: {error}") })?;
+    let ended = run(command.env("LC_ALL", "C"), input, timeout, output).await;
+    ended.map_err(|Failure { ending, text }| Failure { ending, text: format!("{name} {text}") })
 }
 
 /// Runs a system tool that only reads, and returns all of its standard output, whatever its exit status is.

@@ -24,9 +24,32 @@ pub struct FileSystem {
 
 /// The file system on a block device. `label` names the device in errors.
 pub async fn file_system(device: &Path, label: &str) -> Result<FileSystem, Problem> {
-    // The device stays open, so its cache may be older than what another server has written.
-    run(Command::new("blockdev").arg("--flushbufs").arg(device)).await.map_err(|cause| unreadable(label, &cause))?;
+    drop_cache(device, label).await?;
     identify(device, label).await
+}
+
+/// The UUID of whatever a disk holds. Without one, only a disk that `has_unique_name` can be told from the others.
+pub async fn raw_disk(device: &Path, label: &str, has_unique_name: bool) -> Result<FileSystem, Problem> {
+    drop_cache(device, label).await?;
+    // blkid does not report a read error as such.
+    is_blank(device, label).await?;
+    let mut blkid = Command::new("blkid");
+    blkid.args(["--probe", "--output=value", "--match-tag=UUID", "--match-tag=PTUUID"]).arg(device);
+    let uuid = run(&mut blkid).await.unwrap_or_default();
+    if uuid.is_empty() && !has_unique_name {
+        let text = format!(
+            "{label} has no UUID, and the array gives it no worldwide name, so a second writer could not be recognised. \
+             Initialise it on the server, for example with pvcreate"
+        );
+        return Err(problem(Reason::NoFileSystem, text));
+    }
+    Ok(FileSystem { kind: "raw".to_owned(), uuid })
+}
+
+/// The device stays open, so its cache may be older than what another server has written.
+async fn drop_cache(device: &Path, label: &str) -> Result<(), Problem> {
+    let dropped = run(Command::new("blockdev").arg("--flushbufs").arg(device)).await;
+    dropped.map(drop).map_err(|cause| unreadable(label, &cause))
 }
 
 /// Fails unless both ends of the device can be read. Returns whether they are all zeros.
@@ -65,7 +88,7 @@ async fn identify(device: &Path, label: &str) -> Result<FileSystem, Problem> {
         }
         (Some(kind), _) => {
             return other(format!(
-                "holds {kind}, which is not a file system. Remove the mount, and let the service open the disk"
+                "holds {kind}, which is not a file system. Make the mount `raw`, and let the service open the disk"
             ));
         }
         (None, Some(table)) => return other(format!("has a {table} partition table; name a partition in the mount")),

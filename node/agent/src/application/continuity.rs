@@ -3,6 +3,7 @@
 
 use serde::{Deserialize, Serialize};
 use twinrail_common::config::ServerConfig;
+use twinrail_failover::application::Record;
 use twinrail_proto::domain::Name;
 
 use super::records;
@@ -20,21 +21,20 @@ pub struct Continuity {
 
 impl Continuity {
     pub fn read(config: &ServerConfig, profile: Name) -> Self {
-        let setup = load(config, &profile);
-        let history = setup.history();
-        let stay = Stay { profile, bound_since: setup.bound_since };
+        let Record { bound_since, history, .. } = load(config, &profile).record;
+        let stay = Stay { profile, bound_since };
         Self { stay, has_worked: history.has_worked, restarts: history.restarts, started_at: history.started_at }
     }
 
     /// Call it before the agent starts.
     pub fn restore(&self, config: &ServerConfig) {
         let mut setup = load(config, &self.stay.profile);
-        setup.bound_since = self.stay.bound_since;
-        setup.note(|history| {
-            history.has_worked = self.has_worked;
-            history.restarts = self.restarts;
-            history.started_at = self.started_at;
-        });
+        let mut record = setup.record;
+        record.bound_since = self.stay.bound_since;
+        record.history.has_worked = self.has_worked;
+        record.history.restarts = self.restarts;
+        record.history.started_at = self.started_at;
+        setup.keep_record(record);
     }
 }
 

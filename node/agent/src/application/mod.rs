@@ -1,14 +1,15 @@
 //! The applications of the profiles on this server: their addresses, mounts and services.
 //!
 //! ```text
-//!   assignment ──▶ Plan ─┐                     arrival:   devices ─▶ addresses ─▶ mounts ─▶ start
-//!                        ├─▶ Supervisor ─▶ Setup
-//!   devices' state ──────┘        │            departure: stop ─▶ unmount; the release then removes the rest
-//!                                 └─▶ Progress ──▶ report to the directors
+//!   assignment ──▶ Plan ─┐                    arrival:   devices ─▶ addresses ─▶ mounts ─▶ start
+//!                        ├─▶ Performer ─▶ Setup
+//!   devices' state ──────┘       │            departure: stop ─▶ unmount; the release then removes the rest
+//!                                └─▶ Reported ──▶ report to the directors
 //! ```
 //!
+//! * [`twinrail_failover::application`] decides each step, and a [`performer`] for each profile carries it out.
 //! * A new agent adopts what the previous one set up. Until it has an assignment, it only enforces [`permits`].
-//! * What is set up is observed, and repaired: see [`address_keeper`], [`monitor`] and the supervisor's `recovery`.
+//! * What is set up is observed, and repaired: see [`address_keeper`] and [`monitor`].
 //! * A profile that is no longer assigned has been fenced. Its service is stopped and its mounts are dropped.
 //! * A new address or a writable disk is used only after the directors have committed the profile's claim on it.
 //! * The cluster supplies only names and numbers. Commands and paths come from this server's configuration.
@@ -20,19 +21,22 @@ mod check;
 mod command;
 mod contents;
 mod continuity;
+mod dependencies;
+mod http_get;
 mod kernel_log;
+mod logs;
 mod monitor;
 mod mount_point;
 mod mounts;
+mod performer;
 mod permits;
 mod plan;
 mod probes;
-mod progress;
+mod report;
 mod root_disk;
 mod service;
 mod setup;
 pub mod shutdown;
-mod supervisor;
 mod survey;
 mod systemctl;
 mod units;
@@ -51,23 +55,24 @@ use tokio::task::JoinSet;
 use twinrail_common::clock;
 use twinrail_common::config::{ApplicationConfig, ServerConfig};
 use twinrail_common::status::reason::problem;
+use twinrail_failover::application::{Record, State};
 use twinrail_failover::spares::Defined;
 use twinrail_proto::domain::{AdapterId, MountSource, Name};
-use twinrail_proto::grpc::convert::{write_address_claims, write_disk_claims, write_volumes};
 use twinrail_proto::grpc::internal::v1::{ApplicationReport, DefinedApplication};
-use twinrail_proto::grpc::v1::{ApplicationState, ApplicationStatus, Problem, Reason};
+use twinrail_proto::grpc::v1::{Problem, Reason};
 
 use super::AgentError;
 use super::state_dir::{LINGERS, known_machine_id, lock, machine_id};
 use super::status::Status;
 use super::system::System;
 pub use continuity::Continuity;
+use dependencies::Dependencies;
+use performer::{Performer, Situation, Wanted};
 use permits::Permits;
 pub use plan::Assigned;
-use progress::Progress;
+use report::Reported;
 use setup::Setup;
 use shutdown::Shutdown;
-use supervisor::{Situation, Supervisor, Wanted};
 
 /// Ten years stand for no limit, and overflow no deadline.
 const UNLIMITED_S: u64 = 10 * 365 * 86_400;
@@ -77,6 +82,7 @@ pub type Plans = BTreeMap<Name, Assigned>;
 
 pub struct Applications {
     pub shared: Arc<Shared>,
+    pub dependencies: Dependencies,
     mount_timeout_s: u64,
     plans: Plans,
     supervised: BTreeMap<Name, Supervised>,
@@ -85,7 +91,7 @@ pub struct Applications {
 
 struct Supervised {
     wanted: watch::Sender<Wanted>,
-    progress: watch::Receiver<Option<Progress>>,
+    reported: watch::Receiver<Option<Reported>>,
     _task: JoinSet<()>,
 }
 
@@ -118,6 +124,7 @@ impl Applications {
     pub fn new(config: &ServerConfig, machine_id: &str) -> Self {
         let records = records(config, machine_id);
         let inherited = Setup::profiles(&records);
+        mount_point::remove_stale_links(&config.mount_dir, &inherited);
         let shared = Arc::new(Shared {
             system: config.diskless.then(|| System::new(&config.state_dir)),
             defined: config.applications.clone(),
@@ -145,11 +152,21 @@ impl Applications {
         if !config.applications.is_empty() {
             tasks.spawn(survey::keep_surveying(shared.clone()));
         }
+        if config.applications.iter().any(|application| application.script.is_some()) {
+            tasks.spawn(logs::keep_trimming_all(shared.records.clone()));
+        }
         if let Some(path) = &config.watchdog {
             tasks.spawn(watchdog::run(path.clone(), shared.clone()));
         }
         let mount_timeout_s = config.mount_timeout_s.unwrap_or(UNLIMITED_S);
-        Self { shared, mount_timeout_s, plans: Plans::new(), supervised, _tasks: tasks }
+        Self {
+            shared,
+            dependencies: Dependencies::default(),
+            mount_timeout_s,
+            plans: Plans::new(),
+            supervised,
+            _tasks: tasks,
+        }
     }
 
     pub fn defined(&self) -> Vec<DefinedApplication> {
@@ -204,8 +221,8 @@ impl Applications {
     /// Whether a release of the profile must not be acknowledged yet, because its protected service may be running.
     /// In a live move, the hypervisor has already paused the guest.
     pub fn delays_release(&self, profile: &Name) -> bool {
-        let progress = self.supervised.get(profile).map(|supervised| supervised.progress.borrow());
-        let is_live = progress.is_some_and(|it| it.as_ref().is_some_and(|progress| progress.plan.prepared_elsewhere));
+        let reported = self.supervised.get(profile).map(|supervised| supervised.reported.borrow());
+        let is_live = reported.is_some_and(|it| it.as_ref().is_some_and(|reported| reported.plan.prepared_elsewhere));
         !is_live && self.shared.permits.in_use(profile).is_some()
     }
 
@@ -227,20 +244,31 @@ impl Applications {
 
     fn supervise(&mut self, status: &Status) {
         self.supervised.retain(|_, it| !it.wanted.is_closed());
-        let wanted = |profile: &Name| match self.plans.get(profile).cloned() {
-            Some(Assigned { plan, granted, revision: _ }) => {
-                Wanted::Here(Box::new(Situation { devices: plan.devices(profile, status), plan, granted }))
-            }
-            None => Wanted::Gone,
-        };
         for profile in self.plans.keys() {
             if !self.supervised.contains_key(profile) {
-                self.supervised.extend([supervisor(profile.clone(), &self.shared)(wanted(profile))]);
+                let wanted = self.wanted(profile, &Wanted::Unknown, status);
+                self.supervised.extend([supervisor(profile.clone(), &self.shared)(wanted)]);
             }
         }
         for (profile, supervised) in &self.supervised {
-            supervised.wanted.send_if_modified(|last| std::mem::replace(last, wanted(profile)) != *last);
+            supervised.wanted.send_if_modified(|last| {
+                let wanted = self.wanted(profile, last, status);
+                std::mem::replace(last, wanted) != *last
+            });
         }
+    }
+
+    fn wanted(&self, profile: &Name, last: &Wanted, status: &Status) -> Wanted {
+        let Some(Assigned { plan, granted, revision: _ }) = self.plans.get(profile).cloned() else {
+            return Wanted::Gone;
+        };
+        let devices = plan.devices(profile, status);
+        let outages = match last {
+            Wanted::Here(last) => last.outages + u64::from(last.devices.missing.is_none() && devices.missing.is_some()),
+            Wanted::Unknown | Wanted::Gone => 0,
+        };
+        let awaited = self.dependencies.awaited(&plan.after, status);
+        Wanted::Here(Box::new(Situation { plan, devices, granted, outages, awaited }))
     }
 
     fn is_shutting_down(&self) -> bool {
@@ -249,41 +277,21 @@ impl Applications {
 
     fn have_departed(&self) -> bool {
         self.supervised.keys().all(|profile| {
-            let state = self.plans.get(profile).map(|assigned| self.progress(profile, assigned).state());
-            matches!(state, Some(ApplicationState::Stopped | ApplicationState::Failed))
+            let state = self.plans.get(profile).map(|assigned| self.reported(profile, assigned).state());
+            matches!(state, Some(State::Stopped | State::Failed))
         })
     }
 
     /// A supervisor that is still busy with an older plan has done nothing of the newest one.
-    fn progress(&self, profile: &Name, Assigned { plan, .. }: &Assigned) -> Progress {
-        let progress = self.supervised.get(profile).and_then(|it| it.progress.borrow().clone());
-        progress.filter(|it| it.plan == *plan).unwrap_or_else(|| Progress::new(plan.clone()))
+    fn reported(&self, profile: &Name, Assigned { plan, .. }: &Assigned) -> Reported {
+        let reported = self.supervised.get(profile).and_then(|supervised| supervised.reported.borrow().clone());
+        reported.filter(|reported| reported.plan == *plan).unwrap_or_else(|| Reported::new(plan.clone()))
     }
 
     pub fn reports(&self) -> Vec<ApplicationReport> {
         let report = |(profile, assigned): (&Name, &Assigned)| {
-            let progress = self.progress(profile, assigned);
             let mount_directory = self.shared.mount_dir.join(profile.as_str()).display().to_string();
-            let findings = progress.findings.clone();
-            ApplicationReport {
-                uid: findings.uid.filter(|_| !assigned.plan.mounts.is_empty()),
-                is_stable: findings.condition.is_stable,
-                never_started: findings.condition.never_started,
-                is_exhausted: findings.condition.is_exhausted,
-                profile: profile.to_string(),
-                revision: assigned.revision,
-                disks: progress.disks.as_ref().map(write_disk_claims),
-                addresses: progress.addresses.as_ref().map(write_address_claims),
-                new_volumes: Some(write_volumes(&findings.new_volumes)),
-                status: Some(ApplicationStatus {
-                    state: progress.state().into(),
-                    steps: progress.steps,
-                    mount_directory,
-                    restarts: findings.restarts,
-                    recovery_problem: findings.gave_up,
-                    warnings: Vec::from_iter(findings.warning),
-                }),
-            }
+            self.reported(profile, assigned).write(profile, assigned.revision, mount_directory)
         };
         self.plans.iter().map(report).collect()
     }
@@ -295,13 +303,13 @@ impl Applications {
 
 /// Creates a profile's supervisor, and returns the function that starts it.
 fn supervisor(profile: Name, shared: &Arc<Shared>) -> impl FnOnce(Wanted) -> (Name, Supervised) + use<> {
-    let (reports, progress) = watch::channel(None);
-    let supervisor = Supervisor::new(profile.clone(), shared.clone(), reports);
+    let (reports, reported) = watch::channel(None);
+    let performer = Performer::new(profile.clone(), shared.clone(), reports);
     move |wanted| {
         let (wanted, receiver) = watch::channel(wanted);
         let mut task = JoinSet::new();
-        task.spawn(supervisor.run(receiver));
-        (profile, Supervised { wanted, progress, _task: task })
+        task.spawn(performer.run(receiver));
+        (profile, Supervised { wanted, reported, _task: task })
     }
 }
 
@@ -407,10 +415,11 @@ pub async fn stop_applications(config: &ServerConfig) -> Result<Vec<String>, Age
     let permits = Permits::load(&records, &profiles, clock::now());
     let stop = async |profile: Name| {
         let mut setup = Setup::load(&records, &profile);
+        setup.keep_record(Record { started: false, ..setup.record });
         // No agent renews the permit any more.
         let stopped = match permits.in_use(&profile) {
             Some(permit) => setup.stop_or_kill(permit.kill_at()).await,
-            None => setup.stop().await,
+            None => setup.stop(setup.record.history.kill_after).await,
         };
         if stopped.is_ok() {
             permits.end_use(&profile);
@@ -424,7 +433,7 @@ pub async fn stop_applications(config: &ServerConfig) -> Result<Vec<String>, Age
         let depart = async {
             let unmounted = if stopped.is_ok() { setup.unmount().await } else { Ok(()) };
             setup.service = None;
-            _ = setup.remove().await;
+            _ = setup.remove(None).await;
             unmounted
         };
         let departed = tokio::select! {

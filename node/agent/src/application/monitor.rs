@@ -1,19 +1,24 @@
 //! Observes a started service, in a task of its own: its processes and its check. It changes nothing.
 //!
 //! A failure is blamed on the service only if the profile's disks can be read. The directors notice a silent array
-//! later than a check does.
+//! later than a check does. While the check itself cannot run, the service is judged by its processes alone.
 
 use std::net::IpAddr;
 use std::path::PathBuf;
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, SystemTime};
 
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
+use twinrail_common::clock;
 use twinrail_common::status::reason::problem;
+use twinrail_failover::application::Health;
 use twinrail_proto::grpc::v1::{Problem, Reason};
 
+use super::check::Failure;
 use super::mounts::{await_disks, probe_disks};
+use super::report::read_problem;
 use super::service::{Processes, Service};
 use super::{check, survey};
 use crate::system::System;
@@ -23,23 +28,6 @@ const WHILE_STARTING: Duration = Duration::from_millis(250);
 const WHILE_RUNNING: Duration = Duration::from_secs(2);
 /// Without supervision, a script's processes that end this soon after its start are taken to be helpers.
 const HELPERS_END_WITHIN: Duration = Duration::from_secs(30);
-
-#[derive(Clone, Debug, PartialEq)]
-pub enum Health {
-    /// There is no verdict yet. The problem is that of the last check.
-    Pending(Option<Problem>),
-    Working {
-        uid: Option<u32>,
-        warning: Option<Problem>,
-    },
-    Exited(Problem),
-    Unresponsive(Problem),
-    /// The service cannot be judged, because a disk or systemd does not answer.
-    Unknown {
-        problem: Problem,
-        since: Instant,
-    },
-}
 
 /// A service, and what is needed to judge it.
 pub struct Subject {
@@ -60,6 +48,7 @@ pub struct Subject {
 
 pub struct Monitor {
     health: watch::Receiver<Health>,
+    uid: Arc<OnceLock<u32>>,
     _task: JoinSet<()>,
 }
 
@@ -67,49 +56,84 @@ impl Monitor {
     pub fn start(subject: Subject) -> Self {
         let (sender, health) = watch::channel(Health::Pending(None));
         let now = Instant::now();
-        let observer =
-            Observer { subject, health: sender, since: now, check_at: now, failures: 0, invocation: None, uid: None };
+        let observer = Observer { subject, health: sender, since: now, check_at: now, failures: 0, invocation: None };
+        let uid = Arc::new(OnceLock::new());
         let mut task = JoinSet::new();
-        task.spawn(observer.run());
-        Self { health, _task: task }
+        task.spawn(observer.run(uid.clone()));
+        Self { health, uid, _task: task }
     }
 
     pub fn health(&mut self) -> Health {
         self.health.borrow_and_update().clone()
     }
 
-    pub async fn changed(&mut self) {
-        self.health.changed().await.expect("the observer runs until the monitor is dropped");
+    /// The user of the service, if that works.
+    pub fn uid(&self) -> Option<u32> {
+        self.uid.get().copied().filter(|_| matches!(*self.health.borrow(), Health::Working(_)))
+    }
+
+    /// Whether the service counts as working although none of its processes is known.
+    pub fn finds_no_process(&self) -> bool {
+        let reason = Reason::ServiceUnmonitored.as_str_name();
+        matches!(&*self.health.borrow(), Health::Working(Some(warning)) if warning.reason == reason)
+    }
+
+    /// Never returns without a monitor.
+    pub async fn changed(monitor: Option<&mut Self>) {
+        match monitor {
+            Some(monitor) => monitor.health.changed().await.expect("the observer runs until the monitor is dropped"),
+            None => std::future::pending().await,
+        }
     }
 }
 
 impl Subject {
-    /// Whether the service fails its check as often as it may, without pauses, while its disks answer.
-    pub async fn is_unresponsive(&self) -> bool {
-        let Some(config) = &self.service.config.check else { return false };
-        for _ in 0..config.failures {
-            if self.check().await.is_ok() || probe_disks(&self.disks).await.is_err() {
-                return false;
+    /// Fails if the service fails its check as often as it may, without pauses, while its disks answer.
+    pub async fn responds(&self) -> Result<(), Problem> {
+        let mut result = Ok(());
+        for _ in 0..self.service.config.check.as_ref().map_or(0, |check| check.failures) {
+            match self.check().await {
+                Err(failure @ Failure::Service(_)) if probe_disks(&self.disks).await.is_ok() => {
+                    result = Err(self.describe(&failure));
+                }
+                _ => return Ok(()),
             }
         }
-        true
+        result
     }
 
     /// Whether the script's processes, which have ended, were only helpers of a service that runs elsewhere.
     async fn had_only_helpers(&self) -> bool {
         if self.service.config.check.is_some() {
-            return self.check().await.is_ok();
+            return matches!(self.check().await, Ok(()) | Err(Failure::Starting(_)));
         }
         let age = self.start_time.and_then(|start| start.elapsed().ok());
         !self.is_supervised && (self.is_starting || age.is_some_and(|age| age < HELPERS_END_WITHIN))
     }
 
-    async fn check(&self) -> Result<(), Problem> {
-        let config = &self.service.config;
-        let Some(check) = &config.check else { return Ok(()) };
-        let failed =
-            |cause| problem(Reason::CheckFailed, format!("service '{}' fails its check: {cause}", config.name));
-        check::run(check, self.address, &self.service.variables()).await.map_err(failed)
+    async fn check(&self) -> Result<(), Failure> {
+        let Some(check) = &self.service.config.check else { return Ok(()) };
+        check::run(check, self.address, &self.service.variables()).await.map_err(|failure| match failure {
+            // Nothing else shows that an operating system has booted.
+            Failure::Checker(cause) if self.system.is_some() => Failure::Service(cause),
+            failure => failure,
+        })
+    }
+
+    fn describe(&self, failure: &Failure) -> Problem {
+        let name = &self.service.config.name;
+        match failure {
+            Failure::Service(cause) => {
+                problem(Reason::CheckFailed, format!("service '{name}' fails its check: {cause}"))
+            }
+            Failure::Starting(cause) => {
+                problem(Reason::CheckFailed, format!("service '{name}' is still starting: {cause}"))
+            }
+            Failure::Checker(cause) => problem(
+                Reason::CheckUnusable,
+                format!("cannot check service '{name}', so a hang would not be noticed: {cause}"),
+            ),
+        }
     }
 }
 
@@ -123,19 +147,20 @@ struct Observer {
     failures: u64,
     /// systemd's ID of the run that is starting.
     invocation: Option<String>,
-    uid: Option<u32>,
 }
 
 impl Observer {
-    async fn run(mut self) {
-        self.uid = survey::examine(&self.subject.service.config).await.uid;
+    async fn run(mut self, uid: Arc<OnceLock<u32>>) {
+        if let Some(found) = survey::examine(&self.subject.service.config).await.uid {
+            uid.get_or_init(|| found);
+        }
         loop {
             match self.observe().await {
                 Ok(None) => {}
                 Ok(Some(health)) => self.publish(health),
                 Err(problem) => {
                     if !matches!(*self.health.borrow(), Health::Unknown { .. }) {
-                        self.publish(Health::Unknown { problem, since: Instant::now() });
+                        self.publish(Health::Unknown { problem: read_problem(problem), since: clock::now() });
                     }
                     await_disks(&self.subject.disks).await;
                     self.since = Instant::now();
@@ -154,7 +179,7 @@ impl Observer {
     }
 
     fn publish(&mut self, health: Health) {
-        self.subject.is_starting &= !matches!(health, Health::Working { .. });
+        self.subject.is_starting &= !matches!(health, Health::Working(_));
         self.health.send_if_modified(|last| std::mem::replace(last, health) != *last);
     }
 
@@ -171,12 +196,15 @@ impl Observer {
         if config.check.is_some() {
             return self.check(warning).await;
         }
-        let is_young = self.subject.is_starting && self.since.elapsed() < Duration::from_secs(config.min_uptime_s);
-        Ok(Some(if is_young && warning.is_none() {
+        Ok(Some(if self.is_young() && warning.is_none() {
             Health::Pending(None)
         } else {
-            Health::Working { uid: self.uid, warning }
+            Health::Working(warning.map(read_problem))
         }))
+    }
+
+    fn is_young(&self) -> bool {
+        self.subject.is_starting && self.since.elapsed() < Duration::from_secs(self.subject.service.config.min_uptime_s)
     }
 
     async fn how_it_ended(&mut self, processes: &Processes) -> Option<String> {
@@ -198,14 +226,15 @@ impl Observer {
     }
 
     async fn exited(&self, how: &str) -> Result<Option<Health>, Problem> {
-        if matches!(*self.health.borrow(), Health::Exited(_)) {
+        let reason = Reason::ServiceFailed;
+        if matches!(&*self.health.borrow(), Health::Failed(known) if known.reason == reason.as_str_name()) {
             return Ok(None);
         }
         let Subject { service, logs, disks, start_time, .. } = &self.subject;
         probe_disks(disks).await?;
         let output = service.last_output(logs, *start_time).await;
         let text = format!("service '{}' has exited: {how}{output}", service.config.name);
-        Ok(Some(Health::Exited(problem(Reason::ServiceFailed, text))))
+        Ok(Some(Health::Failed(read_problem(problem(reason, text)))))
     }
 
     async fn check(&mut self, warning: Option<Problem>) -> Result<Option<Health>, Problem> {
@@ -215,18 +244,30 @@ impl Observer {
             return Ok(None);
         };
         self.check_at = Instant::now() + Duration::from_secs(check.interval_s);
-        let Err(problem) = self.subject.check().await else {
+        let Err(failure) = self.subject.check().await else {
             self.failures = 0;
-            return Ok(Some(Health::Working { uid: self.uid, warning }));
+            return Ok(Some(Health::Working(warning.map(read_problem))));
         };
-        probe_disks(&self.subject.disks).await?;
-        self.failures += 1;
+        let problem = read_problem(self.subject.describe(&failure));
         if may_still_start {
             self.check_at = Instant::now();
         }
+        match failure {
+            Failure::Checker(_) if self.is_young() => return Ok(Some(Health::Pending(None))),
+            Failure::Checker(_) => return Ok(Some(Health::Working(Some(problem)))),
+            Failure::Starting(_) => {
+                // The timeout of a start counts from the last such answer.
+                self.since = Instant::now();
+                self.failures = 0;
+                return Ok(Some(Health::Pending(Some(problem))));
+            }
+            Failure::Service(_) => {}
+        }
+        probe_disks(&self.subject.disks).await?;
+        self.failures += 1;
         Ok(Some(match *self.health.borrow() {
-            _ if self.failures >= check.failures && !may_still_start => Health::Unresponsive(problem),
-            Health::Working { uid, .. } => Health::Working { uid, warning: Some(problem) },
+            _ if self.failures >= check.failures && !may_still_start => Health::Failed(problem),
+            Health::Working(_) => Health::Working(Some(problem)),
             _ => Health::Pending(Some(problem)),
         }))
     }

@@ -9,11 +9,15 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 
 use rustix::fs::{IFlags, ioctl_getflags, ioctl_setflags};
+use twinrail_proto::domain::Name;
 
 use crate::vhba::is_mount_point;
 
 /// Creates the directory if necessary, and locks it unless a file system is mounted on it.
 pub fn prepare(path: &Path) -> io::Result<()> {
+    if path.is_symlink() {
+        std::fs::remove_file(path)?;
+    }
     std::fs::create_dir_all(path)?;
     let directory = File::open(path)?;
     if is_mount_point(path) {
@@ -26,6 +30,28 @@ pub fn prepare(path: &Path) -> io::Result<()> {
         tracing::warn!(?path, %error, "cannot make a mount point immutable; root can write to it while it is unmounted");
     }
     Ok(())
+}
+
+/// Makes room for the link to a raw disk, if the path is an empty mount point.
+pub fn remove(path: &Path) {
+    if !path.is_symlink()
+        && let Ok(directory) = File::open(path)
+    {
+        _ = ioctl_getflags(&directory).and_then(|flags| ioctl_setflags(&directory, flags - IFlags::IMMUTABLE));
+        _ = std::fs::remove_dir(path);
+    }
+}
+
+/// Removes the links to raw disks that other profiles than these have left. After a reboot, their targets may be other
+/// disks.
+pub fn remove_stale_links(mount_dir: &Path, profiles: &[Name]) {
+    let entries = |directory: &Path| std::fs::read_dir(directory).into_iter().flatten().flatten();
+    for directory in entries(mount_dir).filter(|entry| profiles.iter().all(|name| entry.file_name() != name.as_str())) {
+        let paths = entries(&directory.path()).map(|entry| entry.path());
+        for link in paths.filter(|path| path.read_link().is_ok_and(|target| target.starts_with("/dev"))) {
+            _ = std::fs::remove_file(link);
+        }
+    }
 }
 
 fn lock(directory: &File) -> io::Result<()> {

@@ -67,7 +67,10 @@ impl Mounted {
             return Err(problem(reason, format!("the kernel finds no partition {} on {label}", disk.partition)));
         }
         let label = format!("LUN {} ({})", disk.lun, device.display());
-        let FileSystem { kind, uuid } = contents::file_system(&device, &label).await?;
+        let FileSystem { kind, uuid } = match disk.is_raw {
+            true => contents::raw_disk(&device, &label, is_worldwide(&node.identity)).await?,
+            false => contents::file_system(&device, &label).await?,
+        };
         Ok(Self { kind, cluster_name: cluster_name(&node.identity, &uuid), ..mounted })
     }
 
@@ -80,6 +83,9 @@ impl Mounted {
         if self.disk.is_root {
             let lost = || problem(Reason::FileSystemFailed, "the root disk has lost its device daemon".to_owned());
             return root_disk::is_dead(&self.node).await.then(lost);
+        }
+        if self.disk.is_raw {
+            return self.raw_fault().await;
         }
         let path = self.path.display();
         let Some(options) = mount_options(&self.path) else {
@@ -96,6 +102,30 @@ impl Mounted {
         Some(problem(Reason::FileSystemFailed, format!("the file system on {path} has {what}; see the kernel's log")))
     }
 
+    /// A link that was removed is restored, because the service does not lose the disk with it.
+    async fn raw_fault(&self) -> Option<Problem> {
+        let is_loop = self.node.file_name().is_some_and(|name| name.to_string_lossy().starts_with("loop"));
+        if is_loop && root_disk::is_dead(&self.node).await {
+            let text = format!("{} has lost its device daemon", self.node.display());
+            return Some(problem(Reason::FileSystemFailed, text));
+        }
+        if self.path.read_link().ok() != Some(self.device()) {
+            return self.mount_link().err();
+        }
+        None
+    }
+
+    /// Whether the path is a link to the device, and not a mount point.
+    fn is_link(&self) -> bool {
+        self.disk.is_root || self.disk.is_raw
+    }
+
+    fn mount_link(&self) -> Result<(), Problem> {
+        mount_point::remove(&self.path);
+        root_disk::link(&self.device(), &self.path)
+            .map_err(|error| problem(Reason::MountFailed, format!("cannot create {}: {error}", self.path.display())))
+    }
+
     /// After a shutdown, XFS fails `stat`, and ext4 fails to read the security context (`%C`). A child process asks,
     /// because the agent must never wait for a disk that only it can fail over.
     async fn fails_all_calls(&self) -> bool {
@@ -107,8 +137,8 @@ impl Mounted {
         let (device, path) = (self.device(), self.path.display());
         let failed =
             |cause| problem(Reason::MountFailed, format!("cannot mount {} on {path}: {cause}", device.display()));
-        if self.disk.is_root {
-            return root_disk::link(&device, &self.path).map_err(|error| failed(error.to_string()));
+        if self.is_link() {
+            return self.mount_link();
         }
         mount_point::prepare(&self.path).map_err(|error| failed(error.to_string()))?;
         let mut mount = Command::new("mount");
@@ -127,7 +157,7 @@ impl Mounted {
 
     /// Writes out the file system and unmounts it. `umount` alone would not report a write error.
     pub async fn unmount(&self) -> Result<(), Problem> {
-        if self.disk.is_root {
+        if self.is_link() {
             self.drop_mount().await;
             return Ok(());
         }
@@ -153,7 +183,7 @@ impl Mounted {
 
     /// Unmounts the file system even if it is in use, or its disk is gone.
     pub async fn drop_mount(&self) {
-        if self.disk.is_root {
+        if self.is_link() {
             return root_disk::unlink(&self.path);
         }
         if self.is_mounted()

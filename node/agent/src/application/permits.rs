@@ -183,7 +183,7 @@ impl Permits {
     }
 
     /// Returns when the profile's service may be running and must stop.
-    pub async fn expired(&self, profile: &Name) -> Permit {
+    pub async fn expired(&self, profile: &Name) {
         let mut entries = self.entries();
         loop {
             let Some(permit) = self.in_use(profile) else {
@@ -192,7 +192,7 @@ impl Permits {
             };
             let stop_at = permit.stop_at().max(permit.kill_at().min(self.started + ATTACHES_WITHIN));
             if clock::now() >= stop_at {
-                return permit;
+                return;
             }
             // Timers do not count the time in which the machine is suspended, but the permit's clock does.
             clock::sleep_until(Some(stop_at.min(clock::now() + RENEW_EVERY))).await;

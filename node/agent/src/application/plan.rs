@@ -5,6 +5,7 @@ use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
 use twinrail_common::status::reason::problem;
+use twinrail_failover::application::Goal;
 use twinrail_proto::domain::{
     AdapterId, Claims, HostAddress, IpRoute, MountOption, MountSource, Name, ROOT_MOUNT, Volume,
 };
@@ -37,6 +38,8 @@ pub struct Plan {
     /// The revision of an operator's last start or restart, and that of the last restart.
     pub started_at: u64,
     pub restarted_at: u64,
+    /// The profiles that the service needs.
+    pub after: BTreeSet<Name>,
 }
 
 /// A profile's part of the assignment.
@@ -78,6 +81,9 @@ pub struct Disk {
     /// The boot LUN of a diskless server: see [`super::root_disk`].
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_root: bool,
+    /// The service opens the disk itself.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_raw: bool,
 }
 
 /// The state of the devices that a plan needs.
@@ -87,6 +93,8 @@ pub struct Devices {
     pub missing: Option<Problem>,
     /// The block device of each mount's LUN, if it has one.
     pub nodes: BTreeMap<Name, Node>,
+    /// The number of reads and writes that have failed on the profile's vHBAs.
+    pub errors: u64,
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -136,9 +144,12 @@ impl Plan {
             let routes = it.routes.iter().map(|it| it.parse()).collect::<Result<_, _>>()?;
             Ok(Nic { adapter: it.adapter, device: it.name.parse()?, addresses, routes })
         };
-        let mount = |&wire::AssignedMount { ref name, adapter, lun, partition, read_only, ref options }| {
+        let mount = |&wire::AssignedMount { ref name, adapter, lun, partition, read_only, ref options, raw }| {
             let options = options.iter().map(|option| option.parse()).collect::<Result<_, _>>()?;
-            Ok::<_, MessageError>((name.parse()?, Disk { adapter, lun, partition, read_only, options, is_root: false }))
+            Ok::<_, MessageError>((
+                name.parse()?,
+                Disk { adapter, lun, partition, read_only, options, is_root: false, is_raw: raw },
+            ))
         };
         Ok(Self {
             bound_since: profile.bound_since,
@@ -153,18 +164,42 @@ impl Plan {
             stopped: profile.stopped,
             started_at: profile.started_at,
             restarted_at: profile.restarted_at,
+            after: profile.after.keys().map(|name| name.parse()).collect::<Result<_, _>>()?,
         })
     }
 
     /// Makes the boot LUN a mount, so that it is awaited, claimed and observed like any other disk.
     pub fn add_root(&mut self, adapter: u32, lun: u32) {
-        let root = Disk { adapter, lun, partition: 0, read_only: false, options: BTreeSet::new(), is_root: true };
+        let root = Disk {
+            adapter,
+            lun,
+            partition: 0,
+            read_only: false,
+            options: BTreeSet::new(),
+            is_root: true,
+            is_raw: false,
+        };
         self.mounts.entry(Name::new(ROOT_MOUNT).expect("it is a name")).or_insert(root);
     }
 
-    /// Whether checks and repairs are suspended. In a live move, the guest leaves this server before its profile does.
-    pub fn is_suspended(&self) -> bool {
-        self.maintenance || self.prepared_elsewhere
+    /// The parts of the plan that the supervisor decides on.
+    pub fn goal(&self, version: u64) -> Goal {
+        Goal {
+            version,
+            bound_since: self.bound_since,
+            stopping_since: self.stopping_since,
+            has_addresses: !self.nics.is_empty(),
+            has_mounts: !self.mounts.is_empty(),
+            has_service: self.service.is_some(),
+            has_dependencies: !self.after.is_empty(),
+            prepared_elsewhere: self.prepared_elsewhere,
+            needs_permit: self.needs_permit,
+            restart_limit: self.restart_limit,
+            maintenance: self.maintenance,
+            stopped: self.stopped,
+            started_at: self.started_at,
+            restarted_at: self.restarted_at,
+        }
     }
 
     /// A service may use any adapter of its profile. Without one, only the adapters in the plan matter.
@@ -200,6 +235,6 @@ impl Plan {
             };
             missing.get_or_insert_with(|| problem(reason, format!("mount {name} needs LUN {}, but {cause}", disk.lun)));
         }
-        Devices { missing, nodes }
+        Devices { missing, nodes, errors: adapters().map(|adapter| adapter.errors).sum() }
     }
 }

@@ -34,11 +34,6 @@ pub struct Probed {
 }
 
 impl Probes {
-    /// Whether [`Self::sort`] would send probes.
-    pub fn are_due(&self, plan: &Plan, claims: &Claims, setup: &Setup) -> bool {
-        self.unknown(plan, claims, setup).next().is_some()
-    }
-
     pub async fn sort(&mut self, plan: &Plan, claims: &Claims, setup: &Setup) -> Probed {
         let probes = self
             .unknown(plan, claims, setup)

@@ -1,7 +1,6 @@
 //! Starts, stops and looks at a profile's service: a systemd unit or a script from the server's configuration.
 
-use std::fs::{File, OpenOptions};
-use std::os::unix::fs::OpenOptionsExt;
+use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
@@ -11,18 +10,19 @@ use tokio::time::{timeout, timeout_at};
 use twinrail_common::clock;
 use twinrail_common::config::ApplicationConfig;
 use twinrail_common::status::reason::problem;
-use twinrail_datapath::run_at_normal_priority;
+use twinrail_datapath::reset_inherited_settings;
 use twinrail_failover::Moment;
+use twinrail_failover::application::Timeouts;
 use twinrail_proto::domain::Name;
 use twinrail_proto::grpc::v1::{Problem, Reason};
 
 use super::cgroup::Cgroup;
-use super::command::{QUERY_TIMEOUT, run, tail};
+use super::command::{QUERY_TIMEOUT, after, run, tail};
 use super::systemctl::{Properties, control_unit, journal, kill_unit, stop_unit};
+use super::{check, logs};
 
-/// Joins the control group, and runs the script. The agent is exempt from the OOM killer, and a service must not
-/// inherit that.
-const WRAPPER: &str = r#"{ echo 0 > /proc/self/oom_score_adj; echo $$ > "$2"; } 2> /dev/null; exec "$0" "$1""#;
+/// Joins the control group, and runs the script.
+const WRAPPER: &str = r#"{ echo $$ > "$2"; } 2> /dev/null; exec "$0" "$1""#;
 /// The time that a script gets after its processes were killed. It is shorter than the watchdog's margin.
 const CLEANS_UP_WITHIN: Duration = Duration::from_millis(250);
 
@@ -64,6 +64,13 @@ pub enum Processes {
 }
 
 impl Service {
+    pub fn timeouts(&self) -> Timeouts {
+        Timeouts {
+            command: Duration::from_secs(self.config.timeout_s),
+            kill_after: Duration::from_secs(self.config.kill_after_s),
+        }
+    }
+
     /// `logs`: the directory for a script's output.
     pub async fn start(&self, logs: &Path) -> Result<(), Problem> {
         self.run(Action::Start, logs).await.map_err(|text| problem(Reason::ServiceFailed, text))
@@ -183,32 +190,48 @@ impl Service {
         logs.join(format!("{}.{}.log", self.profile, action.verb()))
     }
 
+    /// Returns when the action has taken too long. A start continues while the check reports that it is in progress.
+    async fn timeout(&self, action: Action) -> Duration {
+        let limit = if action == Action::Kill { QUERY_TIMEOUT } else { self.timeouts().command };
+        let mut waited = after(limit).await;
+        while action == Action::Start && self.reports_starting().await {
+            waited += after(limit).await;
+        }
+        waited
+    }
+
+    async fn reports_starting(&self) -> bool {
+        let Some(config) = self.config.check.as_ref().filter(|check| check.starting_status.is_some()) else {
+            return false;
+        };
+        let address = self.addresses.split(' ').find_map(|address| address.parse().ok());
+        matches!(check::run(config, address, &self.variables()).await, Err(check::Failure::Starting(_)))
+    }
+
     async fn run(&self, action: Action, logs: &Path) -> Result<(), String> {
         let verb = action.verb();
-        let timeout = if action == Action::Kill { QUERY_TIMEOUT } else { Duration::from_secs(self.config.timeout_s) };
         let done = match (self.config.unit_for(&self.profile), &self.config.script) {
             (Some(unit), _) if action == Action::Kill => kill_unit(&unit).await,
             (Some(unit), _) if action == Action::Stop => stop_unit(&unit, &self.config).await,
-            (Some(unit), _) => control_unit(verb, &unit, timeout).await,
-            (None, Some(script)) => self.run_script(script, action, logs, timeout).await,
+            (Some(unit), _) => control_unit(verb, &unit, self.timeout(action)).await,
+            (None, Some(script)) => self.run_script(script, action, logs).await,
             (None, None) => unreachable!("the configuration was checked"),
         };
         done.map_err(|cause| format!("cannot {verb} service '{}': {cause}", self.config.name))
     }
 
-    async fn run_script(&self, script: &Path, action: Action, logs: &Path, timeout: Duration) -> Result<(), String> {
+    async fn run_script(&self, script: &Path, action: Action, directory: &Path) -> Result<(), String> {
         let verb = action.verb();
-        // A new file each time: a running daemon may still write to the previous one.
-        let log = self.log(logs, action);
-        _ = std::fs::remove_file(&log);
-        let output = OpenOptions::new().read(true).append(true).create(true).mode(0o600).open(&log);
-        let output = output.map_err(|error| format!("cannot create {}: {error}", log.display()))?;
+        // A full file system must not prevent a stop.
+        let output = logs::open(&self.log(directory, action)).or_else(|_| logs::temporary());
+        let output = output.map_err(|error| format!("cannot create a file for its output: {error}"))?;
         let mut command = Command::new("/bin/sh");
-        let cgroup = self.cgroup(logs).filter(|_| action == Action::Start).and_then(|cgroup| cgroup.create());
+        let cgroup = self.cgroup(directory).filter(|_| action == Action::Start).and_then(|cgroup| cgroup.create());
         command.args(["-c", WRAPPER]).arg(script).arg(verb).arg(cgroup.unwrap_or("/dev/null".into())).current_dir("/");
         command.envs((action == Action::Kill).then_some(("TWINRAIL_KILL", "1")));
         command.envs(self.variables());
-        run_at_normal_priority(command.as_std_mut());
-        run(&mut command, "", timeout, output).await.map(drop).map_err(|cause| format!("{} {cause}", script.display()))
+        reset_inherited_settings(command.as_std_mut());
+        let ended = run(&mut command, "", self.timeout(action), output).await;
+        ended.map(drop).map_err(|cause| format!("{} {cause}", script.display()))
     }
 }

@@ -14,6 +14,7 @@ use twinrail_common::config::ApplicationConfig;
 use twinrail_common::status::reason::problem;
 use twinrail_datapath::interface_index;
 use twinrail_failover::Moment;
+use twinrail_failover::application::Record;
 use twinrail_proto::domain::{MountSource, Name};
 use twinrail_proto::grpc::v1::{Problem, Reason};
 
@@ -34,7 +35,8 @@ const ABSENT: i32 = 0;
 pub struct Setup {
     #[serde(skip)]
     file: PathBuf,
-    pub bound_since: u64,
+    #[serde(flatten)]
+    pub record: Record,
     /// By adapter, each with the index of its device once it is completely configured.
     nics: BTreeMap<u32, (Nic, Option<i32>)>,
     /// The [`addresses::LAYOUT`] in which the vNICs were configured.
@@ -42,34 +44,14 @@ pub struct Setup {
     mounts: BTreeMap<Name, Mounted>,
     /// The service that may be running.
     pub service: Option<Service>,
-    /// Its last start succeeded, and no stop has been tried since.
-    pub started: bool,
     start_time: Option<SystemTime>,
     /// Its script has left processes behind.
     had_processes: bool,
-    history: History,
     #[serde(skip)]
     keeper: Option<AddressKeeper>,
     /// The processes that were using a mount when it was dropped. They cannot be found by its path afterwards.
     #[serde(skip)]
     last_users: BTreeMap<Name, Vec<String>>,
-    /// It was killed, so its script may not have cleaned up.
-    #[serde(skip)]
-    was_killed: bool,
-}
-
-/// What has become of the application since it came to this server. A new agent continues from it.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
-#[serde(default)]
-pub struct History {
-    pub has_worked: bool,
-    /// The service has not been seen working since its last start.
-    pub is_starting: bool,
-    /// Set if the service has failed: its next stop ends in a kill if it fails, or takes longer than this.
-    pub kill_after: Option<Duration>,
-    pub restarts: u32,
-    /// The last request of an operator that was carried out: see [`Plan::started_at`].
-    pub started_at: u64,
 }
 
 impl Setup {
@@ -113,14 +95,8 @@ impl Setup {
         self.service.as_ref().is_some_and(other_service) || self.mounts.iter().any(|it| !is_current(it, plan, devices))
     }
 
-    pub fn history(&self) -> History {
-        self.history
-    }
-
-    pub fn note(&mut self, change: impl FnOnce(&mut History)) {
-        let before = self.history;
-        change(&mut self.history);
-        if before != self.history {
+    pub fn keep_record(&mut self, record: Record) {
+        if std::mem::replace(&mut self.record, record) != record {
             self.save_or_warn();
         }
     }
@@ -134,9 +110,9 @@ impl Setup {
 
     /// The started service, to be observed. Its check prefers an address that it was started with.
     pub fn subject(&self, plan: &Plan, system: Option<&System>) -> Option<Subject> {
-        let mut service = self.service.clone().filter(|_| self.started)?;
+        let mut service = self.service.clone().filter(|_| self.record.started)?;
         // Only its check shows that an operating system has booted.
-        service.config.check.take_if(|_| plan.is_suspended() && system.is_none());
+        service.config.check.take_if(|_| plan.goal(0).is_suspended() && system.is_none());
         let addresses = self.nics.values().flat_map(|(nic, _)| &nic.addresses).map(|address| address.ip());
         let addresses: Vec<IpAddr> = addresses.collect();
         let original = service.addresses.split(' ').flat_map(str::parse).find(|ip| addresses.contains(ip));
@@ -146,7 +122,7 @@ impl Setup {
             logs: self.directory().to_owned(),
             disks: self.disks(),
             start_time: self.start_time,
-            is_starting: self.history.is_starting,
+            is_starting: self.record.history.is_starting,
             had_processes: self.had_processes,
             is_supervised: plan.restart_limit.is_some(),
             system: system.cloned(),
@@ -272,32 +248,27 @@ impl Setup {
     }
 
     pub async fn start(&mut self, mut service: Service) -> Result<(), Problem> {
-        if std::mem::take(&mut self.was_killed) {
-            _ = self.stop().await;
-        }
         service.cgroup = service.cgroup(self.directory());
         self.had_processes &= self.service.is_some();
         self.start_time = Some(SystemTime::now());
-        self.service = Some(service.clone());
-        self.save()?;
+        let before = self.service.replace(service.clone());
+        if let Err(problem) = self.save() {
+            self.service = before;
+            return Err(problem);
+        }
         let result = service.start(self.directory()).await;
-        self.started = result.is_ok();
         self.had_processes |= service.script_left_processes(self.directory());
-        self.history.is_starting = true;
-        self.history.kill_after = result.is_err().then_some(Duration::from_secs(service.config.timeout_s));
-        result.and(self.save())
+        self.save_or_warn();
+        result
     }
 
-    /// Only a service that has failed is killed if necessary.
-    pub async fn stop(&mut self) -> Result<(), Problem> {
+    /// With `kill_after`, the service is killed if the stop fails or takes longer.
+    pub async fn stop(&mut self, kill_after: Option<Duration>) -> Result<(), Problem> {
         let Some(service) = self.service.clone() else { return Ok(()) };
-        self.started = false;
-        self.save_or_warn();
-        match self.history.kill_after {
+        match kill_after {
             Some(grace) => service.stop_failed(grace, self.directory()).await?,
             None => service.stop(self.directory()).await?,
         }
-        self.history.kill_after = None;
         self.service = None;
         self.save_or_warn();
         Ok(())
@@ -306,15 +277,12 @@ impl Setup {
     /// Stops the service, and kills it and removes the addresses if that fails or is not done by the deadline.
     pub async fn stop_or_kill(&mut self, deadline: Moment) -> Result<(), Problem> {
         let Some(service) = self.service.clone() else { return Ok(()) };
-        self.started = false;
-        self.save_or_warn();
         if service.stop_by(deadline, self.directory()).await {
             self.service = None;
             self.save_or_warn();
             return Ok(());
         }
         tracing::warn!(profile = %service.profile, "killing a service that did not stop before the end of its permit");
-        self.was_killed = true;
         // A script may hang here too, which must not keep the addresses in place.
         let directory = self.directory().to_owned();
         tokio::join!(service.kill(&directory), self.remove_addresses()).0
@@ -342,9 +310,9 @@ impl Setup {
     }
 
     /// Undoes everything, whatever fails. Returns the error of the stop.
-    pub async fn remove(&mut self) -> Result<(), Problem> {
+    pub async fn remove(&mut self, kill_after: Option<Duration>) -> Result<(), Problem> {
         self.stop_keeper().await;
-        let stopped = self.stop().await;
+        let stopped = self.stop(kill_after).await;
         for mounted in self.mounts.values() {
             mounted.drop_mount().await;
         }

@@ -6,7 +6,7 @@ use tokio::process::Command;
 use twinrail_common::config::ApplicationConfig;
 
 use super::cgroup::Cgroup;
-use super::command::{QUERY_TIMEOUT, query, tool};
+use super::command::{QUERY_TIMEOUT, after, query, run_tool, tool};
 
 /// Six lines of a journal must fit into the record of a move.
 const LONGEST_JOURNAL_LINE: usize = 160;
@@ -34,7 +34,7 @@ impl Properties {
 /// Also ends the processes that the unit's `KillMode` leaves in its control group.
 pub async fn stop_unit(unit: &str, config: &ApplicationConfig) -> Result<(), String> {
     let properties = Properties::of(unit, "ControlGroup").await;
-    control_unit("stop", unit, Duration::from_secs(config.timeout_s)).await?;
+    control_unit("stop", unit, after(Duration::from_secs(config.timeout_s))).await?;
     match properties.ok().and_then(|properties| Cgroup::at(properties.get("ControlGroup"))) {
         Some(cgroup) => cgroup.drain(Duration::from_secs(config.kill_after_s)).await,
         None => Ok(()),
@@ -49,18 +49,19 @@ pub async fn kill_unit(unit: &str) -> Result<(), String> {
 }
 
 /// systemctl says only that a job failed; the unit's own error is in the journal.
-pub async fn control_unit(verb: &str, unit: &str, timeout: Duration) -> Result<(), String> {
+pub async fn control_unit(verb: &str, unit: &str, timeout: impl Future<Output = Duration>) -> Result<(), String> {
     if verb == "start" {
         // Earlier failures may have reached the unit's own start limit. This fails if the unit is not loaded.
         _ = tool(Command::new("systemctl").args(["reset-failed", "--", unit]), "", QUERY_TIMEOUT).await;
     }
     let since = SystemTime::now();
-    let Err(cause) = tool(Command::new("systemctl").args(["--no-ask-password", verb, "--", unit]), "", timeout).await
+    let Err(cause) =
+        run_tool(Command::new("systemctl").args(["--no-ask-password", verb, "--", unit]), "", timeout).await
     else {
         return Ok(());
     };
     let lines = journal(unit, since).await;
-    Err(if lines.is_empty() { cause } else { format!("{cause} Its journal ends: {lines}") })
+    Err(if lines.is_empty() { cause.to_string() } else { format!("{cause} Its journal ends: {lines}") })
 }
 
 /// The last lines that the unit has logged since then.

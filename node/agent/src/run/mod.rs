@@ -332,6 +332,7 @@ impl Runner {
     fn hear(&mut self, message: DirectorMessage, vm_user: VmUser) {
         let (has, new_key) = (convert::held(&message), self.keys.hear(&message));
         let has_quorum_lease = !message.lacks_quorum_lease;
+        self.applications.dependencies.on_assignment(&message.director, &message.profiles);
         let booting = self.applications.shared.system.clone().map(|system| (system, message.profiles.clone()));
         let mut heard = match convert::read(message, vm_user) {
             Ok(heard) => heard,

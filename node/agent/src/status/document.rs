@@ -92,6 +92,9 @@ pub struct Adapter {
     /// The addresses and routes in the profile, which are not necessarily applied.
     pub addresses: Vec<HostAddress>,
     pub routes: Vec<IpRoute>,
+    /// The number of reads and writes of a vHBA that have failed.
+    #[serde(skip)]
+    pub errors: u64,
 }
 
 #[derive(Debug, Default, Serialize, Deserialize)]
@@ -151,6 +154,7 @@ impl Facts<'_> {
             stand_in: stand_in.map(String::from),
             ready: problem.is_none(),
             problem,
+            errors: device.and_then(|device| device.vhba.as_ref()).map_or(0, |path| path.errors),
             luns: luns
                 .map(|it| Lun {
                     lun: it.lun,

@@ -19,6 +19,8 @@ pub struct CheckConfig {
     pub timeout_s: u64,
     /// The number of consecutive failures after which the service has failed.
     pub failures: u64,
+    /// The exit status or HTTP status with which the service reports that it is still starting or recovering.
+    pub starting_status: Option<u16>,
 }
 
 /// What a check does for one profile.
@@ -32,7 +34,7 @@ pub enum CheckTarget {
 
 impl Default for CheckConfig {
     fn default() -> Self {
-        Self { port: None, url: None, command: None, interval_s: 5, timeout_s: 5, failures: 3 }
+        Self { port: None, url: None, command: None, interval_s: 5, timeout_s: 5, failures: 3, starting_status: None }
     }
 }
 
@@ -40,6 +42,7 @@ impl CheckConfig {
     /// A profile without an address is checked at 127.0.0.1.
     pub fn target(&self, address: Option<IpAddr>) -> Result<CheckTarget, String> {
         let address = address.unwrap_or(Ipv4Addr::LOCALHOST.into());
+        self.check_starting_status()?;
         match (self.port, &self.url, self.command.as_deref()) {
             (Some(0), None, None) => Err("`check.port` must be 1 to 65535".to_owned()),
             (Some(port), None, None) => Ok(CheckTarget::Port(address, port)),
@@ -51,6 +54,16 @@ impl CheckConfig {
             (None, None, Some(_)) => Err("`check.command` must begin with the absolute path of a program".to_owned()),
             _ => Err("`check` needs exactly one of `port`, `url` and `command`".to_owned()),
         }
+    }
+
+    fn check_starting_status(&self) -> Result<(), String> {
+        let problem = match self.starting_status {
+            Some(_) if self.port.is_some() => "needs `url` or `command`",
+            Some(status) if self.url.is_some() && !(400..600).contains(&status) => "must be 400 to 599 for a URL",
+            Some(status) if self.command.is_some() && !(1..=255).contains(&status) => "must be 1 to 255 for a command",
+            _ => return Ok(()),
+        };
+        Err(format!("`check.starting_status` {problem}"))
     }
 
     pub fn program(&self) -> Option<&Path> {

@@ -1,0 +1,85 @@
+//! The files that take the output of scripts and commands. They are in memory, so their size is bounded.
+
+use std::convert::Infallible;
+use std::fs::{File, OpenOptions};
+use std::io::{self, Write};
+use std::os::unix::fs::{FileExt, OpenOptionsExt};
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use rustix::fs::{MemfdFlags, OFlags, fcntl_setfl, memfd_create};
+use twinrail_common::clock;
+
+/// A longer file is cut down to its last [`KEPT_BYTES`].
+const MAX_BYTES: u64 = 1 << 20;
+const KEPT_BYTES: usize = 64 << 10;
+/// A file can exceed its limit by what is written in this time.
+const TRIM_EVERY: Duration = Duration::from_millis(250);
+
+/// Opens an empty log. It is the same file as before, because a daemon that still writes to an unlinked file could not
+/// be limited.
+pub fn open(path: &Path) -> io::Result<File> {
+    let file = OpenOptions::new().read(true).append(true).create(true).mode(0o600).open(path)?;
+    file.set_len(0)?;
+    Ok(file)
+}
+
+/// A log without a name.
+pub fn temporary() -> io::Result<File> {
+    let file = memfd_create("output", MemfdFlags::CLOEXEC)?;
+    fcntl_setfl(&file, OFlags::APPEND)?;
+    Ok(file.into())
+}
+
+pub async fn keep_trimming(file: &File) -> Infallible {
+    loop {
+        tokio::time::sleep(TRIM_EVERY).await;
+        _ = trim(file);
+    }
+}
+
+/// Limits the logs in the directory, which daemons inherit from their scripts.
+pub async fn keep_trimming_all(directory: PathBuf) {
+    let mut ticks = clock::every(TRIM_EVERY);
+    loop {
+        ticks.tick().await;
+        for entry in std::fs::read_dir(&directory).into_iter().flatten().flatten() {
+            let path = entry.path();
+            let is_log = path.extension().is_some_and(|extension| extension == "log");
+            if is_log && entry.metadata().is_ok_and(|metadata| metadata.len() > MAX_BYTES) {
+                _ = OpenOptions::new().read(true).append(true).open(path).and_then(|file| trim(&file));
+            }
+        }
+    }
+}
+
+/// What is written between the read and the truncation is lost.
+fn trim(mut file: &File) -> io::Result<()> {
+    let length = file.metadata()?.len();
+    if length > MAX_BYTES {
+        let mut end = vec![0; KEPT_BYTES];
+        file.read_exact_at(&mut end, length - KEPT_BYTES as u64)?;
+        file.set_len(0)?;
+        file.write_all(&end)?;
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_log_keeps_its_end_and_its_writers() {
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("shop.start.log");
+        let mut first_daemon = open(&path).unwrap();
+        open(&path).unwrap();
+        first_daemon.write_all(&vec![b'x'; 3 << 20]).unwrap();
+        first_daemon.write_all(b"last").unwrap();
+        _ = tokio::time::timeout(2 * TRIM_EVERY, keep_trimming_all(directory.path().to_owned())).await;
+        first_daemon.write_all(b" words").unwrap();
+        let text = std::fs::read_to_string(path).unwrap();
+        assert!(text.len() == KEPT_BYTES + 6 && text.ends_with("xlast words"), "{} bytes", text.len());
+    }
+}
