@@ -68,6 +68,7 @@ use super::serving::timing::store_timing;
 use super::vhba::{HomeEndpoint, Vhbas};
 use super::{health, restart};
 use crate::api;
+use crate::servers::dependencies::follow_dependencies;
 
 /// The keepalive interval for idle clients.
 const PING_EVERY: Duration = Duration::from_secs(10);
@@ -178,6 +179,7 @@ impl Director {
         director.spawn("timing", store_timing(core.clone()));
         director.spawn("link speeds", record_link_speeds(core.clone()));
         director.spawn("problems", watch_problems(core.clone()));
+        director.spawn("dependencies", follow_dependencies(core.clone()));
         director.spawn("tasks", follow_tasks(core.clone()));
         director.spawn("upgrade", follow_upgrade(core.clone()));
         director.spawn("CA rotation", follow_rotation(core.clone()));

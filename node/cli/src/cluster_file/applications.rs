@@ -62,6 +62,7 @@ fn after(context: &Context<'_>, before: Application) -> Application {
         spare_old_server: wanted.spare_old_server.unwrap_or(after.recovery.spare_old_server),
         maintenance: wanted.maintenance.unwrap_or(after.recovery.maintenance),
         quorum_grace: after.recovery.quorum_grace,
+        after: after.recovery.after,
     };
     Application { on_server_loss: wanted.on_server_loss.unwrap_or(after.on_server_loss), recovery, ..after }
 }

@@ -4,10 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use twinrail_proto::domain::{Name, ResourceKind};
 
-use super::ClusterFile;
 use super::adapters::{Adapter, adapters_of};
 use super::entries::{Vhba, Vnic};
 use super::present::Present;
+use super::{ClusterFile, dependencies};
 use crate::failure::closest;
 
 /// Returns all problems. `described` is `present` in the file's representation.
@@ -22,6 +22,7 @@ pub fn check(file: &ClusterFile, present: &Present, described: &ClusterFile) -> 
                 .push(format!("{place}: there is no {} '{name}' in the file or in the cluster{meant}", kind.noun()));
         }
     }
+    problems.extend(dependencies::cycle(file, described));
     problems.extend(twice::<Vnic>(file, described));
     problems.extend(twice::<Vhba>(file, described));
     problems.extend(ip_twice(file, described));
@@ -76,6 +77,7 @@ fn references(file: &ClusterFile) -> Vec<Reference<'_>> {
     for (name, profile) in &file.profile {
         let place = format!("profile {name}");
         all.extend(profile.template.iter().map(|it| (format!("{place}: template"), ResourceKind::Template, it)));
+        all.extend(profile.after.iter().map(|other| (format!("{place}: after"), ResourceKind::Profile, other)));
         all.extend(profile.vnic.iter().flatten().flat_map(|(name, vnic)| of_adapter(&place, name, vnic)));
         all.extend(profile.vnic.iter().flat_map(|it| of_vnics(&place, it)));
         all.extend(profile.vhba.iter().flatten().flat_map(|(name, vhba)| of_adapter(&place, name, vhba)));
@@ -130,6 +132,7 @@ fn known(kind: ResourceKind, file: &ClusterFile, present: &Present) -> Vec<Strin
         ResourceKind::QosPolicy => names(&file.qos, &present.qos_policies),
         ResourceKind::AccessList => names(&file.access_list, &present.access_lists),
         ResourceKind::Template => names(&file.template, &present.templates),
+        ResourceKind::Profile => names(&file.profile, &present.profiles),
         _ => present.directors.keys().map(Name::to_string).collect(),
     }
 }

@@ -7,6 +7,7 @@
 //!
 //! Access lists, and the pools that a LAN or SAN allows, come before everything else.
 //! Fixed identities are thus reserved before any are allocated, unless a template change adds the adapter.
+//! A profile that another one starts after comes before that one in any case.
 
 use std::collections::BTreeMap;
 
@@ -19,8 +20,8 @@ use super::calls::Call;
 use super::context::{Context, Templates};
 use super::entries::{AccessList, Lan, Pool, Profile, Qos, San, Secrets, Template};
 use super::present::Present;
-use super::profiles;
 use super::step::{Change, Step, differences};
+use super::{dependencies, profiles};
 
 /// Returns all steps or all problems. `secrets` has the secrets of new CHAP users, by SAN.
 pub fn plan(
@@ -49,7 +50,11 @@ pub fn plan(
     others.sort_by_key(order);
     planner.templates(file, |name| described.template.contains_key(name));
     planner.profiles(others, &templates);
-    if planner.problems.is_empty() { Ok(planner.steps) } else { Err(planner.problems) }
+    if planner.problems.is_empty() {
+        Ok(dependencies::order(planner.steps, file, described))
+    } else {
+        Err(planner.problems)
+    }
 }
 
 /// The templates as they will be after the file is applied.

@@ -25,7 +25,7 @@ macro_rules! has_application {
     ($Message:ident) => {
         has_application!($Message:
             mounts, service, on_server_loss, spare_labels, vm,
-            on_failure, max_restarts, apart, spare_old_server, maintenance, quorum_grace
+            on_failure, max_restarts, apart, spare_old_server, maintenance, quorum_grace, after
         );
     };
     ($Message:ident: $($field:ident),*) => {
@@ -51,7 +51,8 @@ pub struct ApplicationOptions {
     ///
     /// The server mounts it on /mnt/twinrail/PROFILE/NAME. It replaces an existing mount with that name. Optional keys:
     /// partition=NUMBER, read-only, options=OPTION+OPTION. The options are dirsync, discard, lazytime, noatime,
-    /// nodiratime, noexec and sync. Twinrail never formats a disk.
+    /// nodiratime, noexec and sync. Twinrail never formats a disk. With `raw`, the path is a link to the block device,
+    /// for a service that opens the disk itself.
     #[arg(long, value_parser = mount)]
     mount: Vec<(String, v1::Mount)>,
     /// Remove a mount (repeatable). The data on the disk is kept.
@@ -122,11 +123,12 @@ impl ApplicationOptions {
 /// `data,vhba=hba0,lun=1,partition=2,read-only,options=noatime+discard`, for clap. An option may also stand alone, as
 /// in fstab.
 fn mount(text: &str) -> Result<(String, v1::Mount), String> {
-    const EXPECTED: &str = "expected NAME,vhba=VHBA,lun=LUN[,partition=NUMBER][,read-only][,options=OPTION+OPTION]";
+    const EXPECTED: &str = "expected NAME,vhba=VHBA,lun=LUN[,partition=NUMBER][,read-only|raw][,options=OPTION+OPTION]";
     let mut parts = text.split(',').map(str::trim);
     let name = parts.next().filter(|it| !it.is_empty() && !it.contains('=')).ok_or(EXPECTED)?;
     let read_only = parts.clone().any(|part| part == "read-only");
-    let parts = parts.filter(|part| *part != "read-only");
+    let raw = parts.clone().any(|part| part == "raw");
+    let parts = parts.filter(|part| !["read-only", "raw"].contains(part));
     let (pairs, mut options): (Vec<_>, Vec<_>) = parts.partition(|part| part.contains('='));
     let words = Words::new(name, pairs.into_iter(), &["vhba", "lun", "partition", "options"]);
     let words = words.map_err(|problem| format!("{problem}; {EXPECTED}"))?;
@@ -136,7 +138,7 @@ fn mount(text: &str) -> Result<(String, v1::Mount), String> {
     let options: Result<BTreeSet<MountOption>, _> = options.into_iter().map(str::parse).collect();
     let options = options.map_err(|problem| format!("{problem}; {EXPECTED}"))?;
     let options = options.iter().map(ToString::to_string).collect();
-    Ok((name.to_owned(), v1::Mount { vhba: vhba.to_owned(), lun, partition, read_only, options }))
+    Ok((name.to_owned(), v1::Mount { vhba: vhba.to_owned(), lun, partition, read_only, options, raw }))
 }
 
 /// The lines of `show`. A profile or template without an application has none.
@@ -155,8 +157,12 @@ pub fn setting_facts(message: &impl HasApplication) -> Vec<(&'static str, String
 
 /// `directory` contains the mounts on the server. It is empty if unknown.
 pub fn mount_part(mounts: &BTreeMap<String, v1::Mount>, directory: &str) -> Option<(&'static str, Table)> {
-    let rows = mounts.iter().map(|(name, v1::Mount { vhba, lun, partition, read_only, options })| {
-        let mode = if *read_only { "read-only" } else { "read-write" };
+    let rows = mounts.iter().map(|(name, v1::Mount { vhba, lun, partition, read_only, options, raw })| {
+        let mode = match (raw, read_only) {
+            (true, _) => "raw",
+            (false, true) => "read-only",
+            (false, false) => "read-write",
+        };
         let mode: Vec<&str> = [mode].into_iter().chain(options.iter().map(String::as_str)).collect();
         let path = if directory.is_empty() { NOTHING.to_owned() } else { format!("{directory}/{name}") };
         vec![name.clone(), vhba.clone(), lun.to_string(), or_none(*partition), mode.join(","), path]
@@ -242,13 +248,13 @@ pub mod tests {
 
     #[test]
     fn a_mount_needs_a_name_a_vhba_and_a_lun() {
-        let expected = v1::Mount { vhba: "hba0".into(), lun: 1, partition: 2, read_only: true, options: Vec::new() };
+        let expected = v1::Mount { vhba: "hba0".into(), lun: 1, partition: 2, read_only: true, ..Default::default() };
         assert_eq!(mount("data,read-only,vhba=hba0,lun=1,partition=2"), Ok(("data".into(), expected)));
         for (text, part) in [
             ("vhba=hba0,lun=1", "expected NAME"),
             ("data,vhba=hba0", "lun=LUN"),
             ("data,vhba=hba0,lun=x", "lun=x is not a number"),
-            ("data,vhba=hba0,lun=1,ro", "[,read-only]"),
+            ("data,vhba=hba0,lun=1,ro", "[,read-only|raw]"),
             ("data,vhba=hba0,lun=1,options=noatime+suid", "\"suid\" is not an allowed mount option; use dirsync"),
         ] {
             assert!(mount(text).unwrap_err().contains(part), "{text}");

@@ -2,7 +2,7 @@
 
 use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, ValueEnum};
-use twinrail_proto::domain::{DEFAULT_RESTARTS, MAX_RESTARTS, QuorumGrace};
+use twinrail_proto::domain::{DEFAULT_RESTARTS, MAX_RESTARTS, Name, QuorumGrace};
 use twinrail_proto::grpc::convert::{ApplicationFields, write_grace};
 use twinrail_proto::grpc::v1;
 
@@ -46,6 +46,11 @@ pub struct RecoveryOptions {
     /// Return to the default of --quorum-grace.
     #[arg(long, conflicts_with = "quorum_grace")]
     default_quorum_grace: bool,
+    /// Profiles that the service needs, separated by commas, or `none`. It replaces the present list.
+    ///
+    /// While one of them is not running, the service is not started, and its failures use no restart and cause no move.
+    #[arg(long, value_name = "PROFILES", value_delimiter = ',', value_parser = dependency)]
+    after: Vec<String>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, ValueEnum)]
@@ -56,6 +61,19 @@ enum OnFailure {
     Restart,
     /// Restart the service, and then move the profile to a spare server, up to 3 times.
     Move,
+}
+
+/// The value of `--after` that clears the list. A profile of this name can be given as `profiles/none`.
+const NONE: &str = "none";
+const PROFILES: &str = "profiles/";
+
+fn dependency(text: &str) -> Result<String, String> {
+    let text = text.trim();
+    if text == NONE {
+        return Ok(NONE.to_owned());
+    }
+    let name = Name::new(text.strip_prefix(PROFILES).unwrap_or(text)).map_err(|error| error.to_string())?;
+    Ok(format!("{PROFILES}{name}"))
 }
 
 impl RecoveryOptions {
@@ -76,6 +94,9 @@ impl RecoveryOptions {
         if self.default_quorum_grace || self.quorum_grace.is_some() {
             fields.quorum_grace = self.quorum_grace.map(write_grace);
         }
+        if !self.after.is_empty() {
+            fields.after = self.after.iter().filter(|name| *name != NONE).cloned().collect();
+        }
     }
 
     pub fn removes_settings(&self) -> bool {
@@ -85,6 +106,7 @@ impl RecoveryOptions {
             || self.no_spare_old_server
             || self.no_maintenance
             || self.default_quorum_grace
+            || self.after.iter().any(|name| name == NONE)
     }
 }
 
@@ -96,6 +118,7 @@ pub fn has_all_settings(profile: &v1::Profile, template: &v1::Template) -> bool 
         && (profile.spare_old_server || !template.spare_old_server)
         && (profile.maintenance || !template.maintenance)
         && (profile.quorum_grace.is_some() || template.quorum_grace.is_none())
+        && template.after.iter().all(|name| profile.after.contains(name))
 }
 
 fn restarts(on_failure: v1::OnFailure) -> bool {
@@ -124,6 +147,10 @@ pub fn setting_facts(fields: &ApplicationFields) -> Vec<(&'static str, String)> 
     if !fields.apart.is_empty() {
         facts.push(("apart", fields.apart.clone()));
     }
+    if !fields.after.is_empty() {
+        let names: Vec<&str> = fields.after.iter().map(|name| name.trim_start_matches(PROFILES)).collect();
+        facts.push(("starts after", names.join(", ")));
+    }
     if fields.spare_old_server {
         facts.push(("old server", "becomes a spare after an automatic move".to_owned()));
     }
@@ -151,9 +178,15 @@ mod tests {
     use super::super::application::tests::options;
     use super::*;
 
-    const ALL: &str = "--on-failure move --max-restarts 5 --apart db --spare-old-server --maintenance";
-    const REMOVALS: [&str; 5] =
-        ["--on-failure nothing", "--max-restarts 0", "--no-apart", "--no-spare-old-server", "--no-maintenance"];
+    const ALL: &str = "--on-failure move --max-restarts 5 --apart db --spare-old-server --maintenance --after a,b";
+    const REMOVALS: [&str; 6] = [
+        "--on-failure nothing",
+        "--max-restarts 0",
+        "--no-apart",
+        "--no-spare-old-server",
+        "--no-maintenance",
+        "--after none",
+    ];
 
     #[test]
     fn each_setting_is_kept_until_an_option_removes_it() {

@@ -149,6 +149,7 @@ impl UpdatableResource for Profile {
             spare_old_server,
             maintenance,
             quorum_grace,
+            after,
             description,
             ..
         } = message;
@@ -168,6 +169,7 @@ impl UpdatableResource for Profile {
                     spare_old_server,
                     maintenance,
                     quorum_grace,
+                    after,
                 },
                 at,
                 problems,

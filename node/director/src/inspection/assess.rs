@@ -10,6 +10,7 @@ use twinrail_proto::grpc::internal::v1::inspect_server_response::Contact;
 use twinrail_proto::grpc::internal::v1::{Finding, InspectServerResponse, Inspection};
 use twinrail_proto::grpc::v1::{Disruption, Reason};
 
+use super::dependencies;
 use super::impact::{Impact, Move, OnServer, Stop, deployed};
 use super::ports::describe_fault;
 use crate::calls::cluster::Cluster;
@@ -39,6 +40,7 @@ impl Cluster {
         }
         let moves = impact.servers.values().flat_map(|server| &server.moves).chain(&impact.prepares);
         all.extend(moves.filter_map(|planned| self.assess_group(planned)));
+        all.extend(impact.interrupted.iter().flat_map(|profile| dependencies::of_stop(self.core(), profile)));
         // Even a forced change waits for a flush that is making progress.
         all.iter_mut().for_each(|it| it.blocking &= !mode.force || it.reason() == Reason::DiskFlushing);
         all
@@ -106,6 +108,7 @@ impl Cluster {
         }
         if let Some(moves) = &impact.moves {
             all.extend(self.assess_target(moves, deadline).await);
+            all.extend(dependencies::of_move(self.core(), &moves.profile).filter(|_| before_stop));
         }
         all
     }

@@ -143,7 +143,7 @@ fn can_disrupt(operation: &Operation) -> bool {
             MoveStep::Prepare { .. } => true,
             // Directors take these steps themselves.
             MoveStep::Stop { .. } | MoveStep::Release { .. } | MoveStep::Switch(_) => false,
-            MoveStep::Return { .. } | MoveStep::Finish { .. } => false,
+            MoveStep::Return { .. } | MoveStep::Revert { .. } | MoveStep::Finish { .. } => false,
             MoveStep::Replace { .. } | MoveStep::Stay { .. } | MoveStep::Relocate { .. } => false,
         },
         // These only add something.

@@ -23,6 +23,8 @@ pub struct Impact {
     pub prepares: Option<Move>,
     /// The target of a cancelled live move, and the devices that it loses.
     pub cancels: Option<(Name, Inspection)>,
+    /// The profiles that leave their servers, or whose applications are stopped.
+    pub interrupted: BTreeSet<Name>,
 }
 
 #[derive(Debug, Default, PartialEq)]
@@ -122,6 +124,8 @@ impl Impact {
     }
 
     fn release(&mut self, profile: &Profile, to: Option<&Name>) {
+        let is_active = profile.binding.as_ref().is_some_and(|binding| binding.phase == BindingPhase::Active);
+        self.interrupted.extend(is_active.then(|| profile.name.clone()));
         let Some(server) = self.on(profile) else { return };
         let (stop, text) = match &profile.application.service {
             Some(service) => (Stop::Service, format!("service {service} is stopped")),
@@ -150,10 +154,10 @@ impl Impact {
             }
             _ => {}
         }
+        let change = application_change(&before.application, &after.application);
+        self.interrupted.extend((change.is_some() && before.binding.is_some()).then(|| before.name.clone()));
         let Some(server) = self.on(before) else { return };
-        server
-            .applications
-            .extend(application_change(&before.application, &after.application).map(|it| (before.name.clone(), it)));
+        server.applications.extend(change.map(|text| (before.name.clone(), text)));
         if before.boots()
             && after.application.service == before.application.service
             && before.boot_lun() != after.boot_lun()

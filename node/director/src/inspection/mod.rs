@@ -12,6 +12,7 @@
 //! reports, because a script mounts a disk and moves its profile within milliseconds.
 
 mod assess;
+mod dependencies;
 mod guard;
 mod impact;
 mod inspect;

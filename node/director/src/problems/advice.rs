@@ -56,6 +56,7 @@ fn template(reason: Reason) -> Option<&'static str> {
         ServiceFailed | CheckFailed => {
             "Read the service's log on the server. If it does not recover, fix it and run `twinrail profile start NAME`."
         }
+        CheckUnusable => "Repair the application's `check` in the server's configuration, or install its program.",
         ProfileUnavailable => "Follow the progress with `twinrail profile show NAME`.",
         ApplicationStopped => "To start it, run `twinrail profile start NAME`.",
         Maintenance => "To end it, run `twinrail profile update NAME --no-maintenance`.",

@@ -59,6 +59,18 @@ impl Findings {
         self.causes.entry(key).or_insert_with(|| Finding { text: text.into(), ..Finding::default() })
     }
 
+    /// Adds `other` to each critical problem that affects `profile`. Returns whether there is one.
+    pub fn share_outages(&mut self, profile: &Name, other: &Profile) -> bool {
+        let mut is_found = false;
+        for (_, finding) in self.causes.iter_mut().filter(|(key, _)| key.severity == Severity::Critical) {
+            if finding.profiles.contains(profile) {
+                finding.affects(other);
+                is_found = true;
+            }
+        }
+        is_found
+    }
+
     /// A cause that was found with several severities has only the highest.
     pub fn into_causes(mut self) -> BTreeMap<ProblemKey, Finding> {
         let mut seen = BTreeSet::new();

@@ -8,6 +8,7 @@
 //! ```
 
 mod advice;
+mod dependencies;
 pub mod disks;
 mod findings;
 mod graces;
@@ -35,6 +36,7 @@ pub fn detect(state: &State, observed: &Observed) -> Findings {
     quality::check(observed, &mut findings);
     if let Some(cause) = &observed.no_quorum {
         graces::check_without_quorum(state, observed, cause, &mut findings);
+        dependencies::check(state, observed, &mut findings);
         return findings;
     }
     machines::check_cluster(state, observed, &mut findings);
@@ -42,6 +44,7 @@ pub fn detect(state: &State, observed: &Observed) -> Findings {
     paths::check(observed, &mut findings);
     profiles::check(state, observed, &mut findings);
     graces::check_releases(state, observed, &mut findings);
+    dependencies::check(state, observed, &mut findings);
     for (id, task) in state.tasks().iter().filter(|(_, task)| tasks::needs_operator(state, task)) {
         let cause = task.failure().map_or("", |cause| &cause.text);
         let text = format!("failed to {}: {cause}", tasks::summary(&task.goal));

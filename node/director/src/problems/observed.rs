@@ -187,6 +187,15 @@ pub fn printable(text: &str) -> String {
 }
 
 impl ProfileReport {
+    pub fn waits_for_profile(&self) -> bool {
+        match &self.application {
+            Application::Busy { waits_for: Some(cause), .. } | Application::Failed { cause, .. } => {
+                cause.reason() == Reason::WaitingForProfile
+            }
+            _ => false,
+        }
+    }
+
     pub fn director_in_use<'a>(&'a self, adapter: &Adapter<'a>) -> Option<&'a Name> {
         self.stand_ins.get(&adapter.id).or(adapter.home.director.as_ref())
     }

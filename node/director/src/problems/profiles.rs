@@ -112,7 +112,8 @@ impl Deployed<'_> {
             self.check_report(report, findings);
         }
         // The list shows this only if it lasts, and no other problem explains it.
-        if let Some(activity) = activity(self.binding, report) {
+        let activity = activity(self.binding, report);
+        if let Some(activity) = activity.filter(|_| !report.is_some_and(ProfileReport::waits_for_profile)) {
             let text = format!("profile {} is not available yet: {activity}", self.profile.name);
             findings.add(Critical, &self.subject(), Reason::ProfileUnavailable, text).affects(self.profile);
         }
@@ -129,7 +130,7 @@ impl Deployed<'_> {
                 is_explained = true;
             }
         }
-        if is_explained {
+        if is_explained || report.waits_for_profile() {
             return;
         }
         let place = || format!("profile {} on server {}", self.profile.name, self.binding.server);

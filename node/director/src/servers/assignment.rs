@@ -61,6 +61,7 @@ fn timing(timing: Timing) -> wire::Timing {
 
 fn profile(core: &Core, state: &State, profile: &Profile) -> AssignedProfile {
     let releasing = profile.binding.as_ref().is_some_and(|it| matches!(it.phase, BindingPhase::Releasing { .. }));
+    let dependency = |name: &Name| (name.to_string(), core.agents.running_dependencies.lock().contains(name));
     AssignedProfile {
         name: profile.name_there().to_string(),
         revision: state.profiles()[&profile.name].modified.0,
@@ -73,6 +74,7 @@ fn profile(core: &Core, state: &State, profile: &Profile) -> AssignedProfile {
         stopped: profile.is_stopped(),
         started_at: profile.service_state.started_at.unwrap_or_default().0,
         restarted_at: profile.service_state.restarted_at.unwrap_or_default().0,
+        after: profile.application.recovery.after.iter().map(dependency).collect(),
         prepared: false,
         prepared_elsewhere: profile.prepared().is_some(),
         bound_since: profile.binding.as_ref().and_then(|it| it.since).map_or(0, |it| it.0),
@@ -99,7 +101,7 @@ fn prepared(core: &Core, state: &State, found: &Profile) -> AssignedProfile {
 }
 
 fn mount(profile: &Profile, name: &Name, mount: &Mount) -> Option<AssignedMount> {
-    let Mount { vhba, lun, partition, read_only, options } = mount;
+    let Mount { vhba, lun, partition, read_only, options, raw } = mount;
     let options = options.iter().map(ToString::to_string).collect();
     let (adapter, partition) = (profile.vhbas.get(vhba)?.id.0, partition.map_or(0, u32::from));
     Some(AssignedMount {
@@ -109,6 +111,7 @@ fn mount(profile: &Profile, name: &Name, mount: &Mount) -> Option<AssignedMount>
         partition,
         read_only: *read_only,
         options,
+        raw: *raw,
     })
 }
 

@@ -33,6 +33,8 @@ pub struct AgentHub {
     agents: Mutex<BTreeMap<Name, Attached>>,
     sessions: AtomicU64,
     inspections: AtomicU64,
+    /// The dependencies that were running at the last check. Assignments use this, so that no change goes unsent.
+    pub(super) running_dependencies: Mutex<BTreeSet<Name>>,
 }
 
 /// One agent's stream, and its last reports.

@@ -10,6 +10,7 @@
 //!   condition    each server's state, paths and problems
 //!   shared_disks the disks that vHBAs of several profiles have
 //!   recovery     the status of applications, and the moves of those that have failed
+//!   dependencies whether the profiles that others start after are running
 //!   spares       the replacement of lost servers
 //! ```
 
@@ -17,6 +18,7 @@ pub mod agents;
 pub mod assignment;
 pub mod claims;
 mod condition;
+pub mod dependencies;
 pub mod devices;
 mod disk_claims;
 pub mod held;

@@ -106,6 +106,9 @@ pub(crate) async fn recover(core: &Core, due: &Recoveries) {
         (Ok(Ok(_)), Operation::AdvanceMove { profile, step: MoveStep::Relocate { spare, failure, .. }, .. }) => {
             tracing::warn!(%profile, %spare, failure = failure.text, "application failed; moving it to a spare");
         }
+        (Ok(Ok(_)), Operation::AdvanceMove { profile, step: MoveStep::Revert { to, failure, .. }, .. }) => {
+            tracing::warn!(%profile, %to, failure = failure.text, "application failed on its spare too; moving it back");
+        }
         (Ok(Err(error)), _) => tracing::info!(%error, "a decision about a failed application was rejected"),
         _ => {}
     }

@@ -24,6 +24,7 @@ import {
   lines,
   phrases,
   prefixLength,
+  profileNames,
   seconds,
   vlan,
 } from "../forms/notations";
@@ -207,6 +208,7 @@ export const application: Field[] = [
   }),
   text("spare_labels", "Labels of the spare", { notation: keyValues, hint: "For example: rack=r1" }),
   text("apart", "Keep apart in group", { hint: "Profiles of a group belong on different servers." }),
+  text("after", "Start after", { notation: profileNames, hint: "The profiles that the service needs, such as db" }),
   flag("spare_old_server", "Make the old server a spare", {
     hint: "After an automatic move, if it has no other profile",
   }),
@@ -218,6 +220,7 @@ export const application: Field[] = [
     text("partition", "Partition", { notation: integer, placeholder: "Whole LUN" }),
     text("options", "Options", { notation: keywords, hint: "For example: noatime, discard" }),
     flag("read_only", "Read-only"),
+    flag("raw", "Raw", { hint: "The service opens the disk itself." }),
   ]),
 ];
 

@@ -42,6 +42,7 @@ function applicationFacts(settings: Profile | Template): FactList {
     "Quorum grace": quorumGrace && seconds.format(`${quorumGrace.seconds}s`),
     "Spare labels": labels(spareLabels),
     "Apart group": apart,
+    "Starts after": settings.after.length > 0 && settings.after.map((name, index) => [index > 0 && ", ", ref(name)]),
     "Old server": spareOldServer && "becomes a spare after an automatic move",
     Maintenance: maintenance && "checks, restarts, remounts and automatic moves are suspended",
   };

@@ -68,6 +68,11 @@ export const integers = listOf(/[\s,;+]+/, integer);
 export const addresses = listOf(/[\s,;+]+/);
 export const keywords = listOf(/[\s,;+]+/);
 export const phrases = listOf(/\s*[,;]\s*/);
+/** Profiles by their own names, which the API has as `profiles/NAME`. */
+export const profileNames: Notation = {
+  parse: (text) => (keywords.parse(text) as string[]).map((name) => `profiles/${name.replace(/^profiles\//, "")}`),
+  format: (value) => (value as string[]).map((name) => name.replace(/^profiles\//, "")).join(", "),
+};
 export const lines: Notation = {
   parse: (text) => phrases.parse(text.replaceAll("\n", ";")),
   format: (value) => (value as string[]).join("\n"),

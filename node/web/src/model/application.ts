@@ -9,8 +9,8 @@ import type { Condition } from "./health";
 
 export const DEFAULT_RESTARTS = 3;
 
-export function mountText(name: string, { vhba, lun, readOnly, options }: Mount): string {
-  const details = [vhba, `LUN ${lun}`, readOnly && "read-only", ...options];
+export function mountText(name: string, { vhba, lun, readOnly, options, raw }: Mount): string {
+  const details = [vhba, `LUN ${lun}`, raw && "raw", readOnly && "read-only", ...options];
   return `${name} (${details.filter(Boolean).join(", ")})`;
 }
 

@@ -21,26 +21,30 @@ pub struct Mount {
     pub read_only: bool,
     #[serde(default, skip_serializing_if = "is_default")]
     pub options: BTreeSet<MountOption>,
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub raw: bool,
 }
 
 pub fn read_mounts(mounts: &BTreeMap<Name, Mount>) -> BTreeMap<Name, domain::Mount> {
-    let mount = |Mount { vhba, lun, partition, read_only, options }| domain::Mount {
+    let mount = |Mount { vhba, lun, partition, read_only, options, raw }| domain::Mount {
         vhba,
         lun,
         partition: Some(partition).filter(|it| *it > 0),
         read_only,
         options,
+        raw,
     };
     mounts.iter().map(|(name, it)| (name.clone(), mount(it.clone()))).collect()
 }
 
 pub fn write_mounts(mounts: BTreeMap<Name, domain::Mount>) -> BTreeMap<Name, Mount> {
-    let mount = |domain::Mount { vhba, lun, partition, read_only, options }| Mount {
+    let mount = |domain::Mount { vhba, lun, partition, read_only, options, raw }| Mount {
         vhba,
         lun,
         partition: partition.unwrap_or_default(),
         read_only,
         options,
+        raw,
     };
     mounts.into_iter().map(|(name, it)| (name, mount(it))).collect()
 }

@@ -1,6 +1,6 @@
 //! `[template.NAME]` and `[profile.NAME]`.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 use twinrail_proto::domain::{
@@ -47,6 +47,8 @@ pub struct Template {
     pub maintenance: bool,
     #[serde(skip_serializing_if = "is_default")]
     pub quorum_grace: Option<Grace>,
+    #[serde(skip_serializing_if = "is_default")]
+    pub after: BTreeSet<Name>,
 }
 
 fn is_initial(mode: &TemplateMode) -> bool {
@@ -63,7 +65,7 @@ impl Template {
     /// A copied template without adapters.
     pub fn of_application(application: Application) -> Self {
         let Application { mounts, service, on_server_loss, spare_labels, vm, recovery } = application;
-        let Recovery { on_failure, max_restarts, apart, spare_old_server, maintenance, quorum_grace } = recovery;
+        let Recovery { on_failure, max_restarts, apart, spare_old_server, maintenance, quorum_grace, after } = recovery;
         Self {
             description: String::new(),
             mode: TemplateMode::Initial,
@@ -80,6 +82,7 @@ impl Template {
             spare_old_server,
             maintenance,
             quorum_grace: quorum_grace.map(Grace),
+            after,
         }
     }
 
@@ -100,6 +103,7 @@ impl Template {
             spare_old_server,
             maintenance,
             quorum_grace,
+            after,
         } = self;
         Application {
             mounts: read_mounts(mount),
@@ -114,6 +118,7 @@ impl Template {
                 spare_old_server: *spare_old_server,
                 maintenance: *maintenance,
                 quorum_grace: quorum_grace.map(|Grace(grace)| grace),
+                after: after.clone(),
             },
         }
     }
@@ -135,6 +140,7 @@ impl Template {
             spare_old_server,
             maintenance,
             quorum_grace,
+            after,
         } = write_application(&self.application());
         Ok(v1::Template {
             name: String::new(),
@@ -152,6 +158,7 @@ impl Template {
             spare_old_server,
             maintenance,
             quorum_grace,
+            after,
             etag: String::new(),
             create_time: None,
             update_time: None,
@@ -176,6 +183,7 @@ impl Template {
             spare_old_server,
             maintenance,
             quorum_grace,
+            after,
             etag: _,
             create_time: _,
             update_time: _,
@@ -197,6 +205,7 @@ impl Template {
             spare_old_server,
             maintenance,
             quorum_grace,
+            after,
         };
         Ok(Self {
             description,
@@ -242,6 +251,8 @@ pub struct Profile {
     pub maintenance: Option<bool>,
     #[serde(skip_serializing_if = "is_default")]
     pub quorum_grace: Option<Grace>,
+    #[serde(skip_serializing_if = "is_default")]
+    pub after: BTreeSet<Name>,
 }
 
 impl Profile {
@@ -262,6 +273,7 @@ impl Profile {
             spare_old_server,
             maintenance,
             quorum_grace,
+            after,
         } = self;
         Application {
             mounts: read_mounts(mount),
@@ -276,13 +288,14 @@ impl Profile {
                 spare_old_server: spare_old_server.unwrap_or_default(),
                 maintenance: maintenance.unwrap_or_default(),
                 quorum_grace: quorum_grace.map(|Grace(grace)| grace),
+                after: after.clone(),
             },
         }
     }
 
     pub fn with_application(self, application: Application) -> Self {
         let Application { mounts, service, on_server_loss, spare_labels, vm, recovery } = application;
-        let Recovery { on_failure, max_restarts, apart, spare_old_server, maintenance, quorum_grace } = recovery;
+        let Recovery { on_failure, max_restarts, apart, spare_old_server, maintenance, quorum_grace, after } = recovery;
         Self {
             description: self.description,
             template: self.template,
@@ -299,6 +312,7 @@ impl Profile {
             spare_old_server: spare_old_server.then_some(true),
             maintenance: maintenance.then_some(true),
             quorum_grace: quorum_grace.map(Grace),
+            after,
         }
     }
 
@@ -315,6 +329,7 @@ impl Profile {
             spare_old_server,
             maintenance,
             quorum_grace,
+            after,
         } = write_application(&self.application());
         Ok(v1::Profile {
             name: String::new(),
@@ -332,6 +347,7 @@ impl Profile {
             spare_old_server,
             maintenance,
             quorum_grace,
+            after,
             stopped: false,
             binding: None,
             application: None,
@@ -361,6 +377,7 @@ impl Profile {
             spare_old_server,
             maintenance,
             quorum_grace,
+            after,
             stopped: _,
             binding: _,
             application: _,
@@ -383,6 +400,7 @@ impl Profile {
             spare_old_server,
             maintenance,
             quorum_grace,
+            after,
         };
         let mut entry = Self::default().with_application(application::describe(fields)?);
         entry.description = description;

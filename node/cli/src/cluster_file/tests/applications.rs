@@ -82,3 +82,29 @@ fn a_stopped_profile_still_matches_its_file() {
     assert_eq!(exported(&fake, true), before);
     assert_eq!(changes(&planned(&read(FILE), &fake)), []);
 }
+
+#[test]
+fn a_dependency_is_created_or_changed_first() {
+    let mut fake = cluster(FILE);
+    for (text, expected) in [
+        (
+            "template.site.after = ['c']\nprofile.a.after = ['b']\nprofile.b.template = 'site'\nprofile.c = {}",
+            "site c b a",
+        ),
+        ("profile.a = {}\nprofile.b = {}\nprofile.c.after = ['a']", "a b c"),
+    ] {
+        let steps = planned(&read(text), &fake);
+        let names: Vec<&str> = steps.iter().filter_map(|step| step.resource.split(' ').nth(1)).collect();
+        assert_eq!(names.join(" "), expected);
+        fake.run(&steps);
+    }
+    let described = fake.present.describe().unwrap();
+    let file = read("profile.a.after = ['b', 'dv-1']\nprofile.b.after = ['c']\nprofile.c.after = ['b']");
+    assert_eq!(
+        check(&file, &fake.present, &described),
+        [
+            "profile a: after: there is no profile 'dv-1' in the file or in the cluster; did you mean 'db-1'?",
+            "profile b: after: these profiles would wait for each other: b after c after b"
+        ]
+    );
+}

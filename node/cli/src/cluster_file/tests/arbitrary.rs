@@ -79,22 +79,27 @@ fn access_list() -> impl Strategy<Value = AccessList> {
 fn recovery() -> impl Strategy<Value = Recovery> {
     let on_failure = prop_oneof![Just(OnFailure::Nothing), Just(OnFailure::Restart), Just(OnFailure::Move)];
     let parts = (on_failure, of(1u32..=100), of(name()), any::<bool>(), any::<bool>(), of(0u32..=1_000_000));
-    parts.prop_map(|(on_failure, max_restarts, apart, spare_old_server, maintenance, grace)| Recovery {
-        quorum_grace: grace.map(|seconds| seconds.try_into().unwrap()),
-        on_failure,
-        max_restarts,
-        apart,
-        spare_old_server,
-        maintenance,
-    })
+    (parts, btree_set(name(), 0..3)).prop_map(
+        |((on_failure, max_restarts, apart, spare_old_server, maintenance, grace), after)| Recovery {
+            after,
+            quorum_grace: grace.map(|seconds| seconds.try_into().unwrap()),
+            on_failure,
+            max_restarts,
+            apart,
+            spare_old_server,
+            maintenance,
+        },
+    )
 }
 
 /// A profile without adapters.
 fn application() -> impl Strategy<Value = Profile> {
     let option = "noatime|discard|sync".prop_map(|text| text.parse().unwrap());
     let mount = (name(), lun(), of(1u8..=128), any::<bool>(), btree_set(option, 0..2));
-    let mount =
-        mount.prop_map(|(vhba, lun, partition, read_only, options)| Mount { vhba, lun, partition, read_only, options });
+    let mount = mount.prop_map(|(vhba, lun, partition, read_only, options)| {
+        let raw = !read_only && options.is_empty() && partition.is_none();
+        Mount { vhba, lun, partition, read_only, options, raw }
+    });
     let on_loss = prop_oneof![Just(OnServerLoss::Stay), Just(OnServerLoss::Spare)];
     let labels = btree_map("[a-zA-Z0-9._-]{1,5}", "[a-z0-9.]{1,5}", 0..3);
     (btree_map(name(), mount, 0..3), of(name()), on_loss, labels, any::<bool>(), recovery()).prop_map(
@@ -255,11 +260,14 @@ pub fn applications() -> impl Strategy<Value = ClusterFile> {
             template.t.spare_label.inherited = "yes"
             template.t.vnic.eth0 = { lan = "prod", mac_pool = "macs", ip_pool = ["ips"], device_name = "{profile}-0" }"#,
         );
+        let count = own.len();
         for (number, ((profile, device_name), host)) in own.into_iter().zip(hosts).enumerate() {
             let mac = MacAddress::from_u64(0x02_00_00_00_00_00 + number as u64).ok();
             let address = Some([format!("10.0.0.{host}/24").parse().unwrap()].into());
             let vnic = Some([("eth0".parse().unwrap(), Vnic { mac, address, device_name, ..Default::default() })].into());
-            let profile = Profile { template: "t".parse().ok(), vnic, mount: BTreeMap::new(), ..profile };
+            // Later profiles, so that the order of the file is the wrong one.
+            let after = (number + 1..count).take(profile.after.len()).flat_map(|later| format!("p{later}").parse()).collect();
+            let profile = Profile { template: "t".parse().ok(), vnic, mount: BTreeMap::new(), after, ..profile };
             file.profile.insert(format!("p{number}").parse().unwrap(), profile);
         }
         file

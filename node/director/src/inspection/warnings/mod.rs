@@ -14,9 +14,10 @@ use std::time::Duration;
 use tokio::time::{Instant, timeout_at};
 use twinrail_proto::domain::{AdminState, Director, Name, Profile, Resource};
 use twinrail_proto::grpc::v1::{Disruption, Reason};
-use twinrail_raft_store::state::{Applied, Operation};
+use twinrail_raft_store::state::{Applied, Operation, ServiceAction};
 
 pub(crate) use self::directors::staying_adapters;
+use super::dependencies;
 use crate::calls::cluster::Cluster;
 use crate::calls::message::{Intent, LeaderRequest};
 use crate::core::Core;
@@ -37,6 +38,7 @@ pub(super) enum Check {
     Drain(Name),
     Deployment,
     Removal(Disruption),
+    Stop(Name),
 }
 
 impl Check {
@@ -58,6 +60,9 @@ impl Check {
                 Self::Drain(name.clone())
             }
             DeleteDirector { name, .. } => Self::Removal(directors::removal(core, name)),
+            ControlService { profile, action: ServiceAction::Stop | ServiceAction::Restart, .. } => {
+                Self::Stop(profile.clone())
+            }
             _ => return None,
         })
     }
@@ -75,6 +80,7 @@ impl Check {
         let mut warnings = match &self {
             Self::Drain(director) => directors::drain(core, director),
             Self::Removal(warning) => vec![warning.clone()],
+            Self::Stop(profile) => dependencies::of_stop(core, profile),
             Self::Settings(_) => networks::check_addresses(core, &resources, deadline).await,
             Self::Ports | Self::Targets | Self::Deployment => Vec::new(),
         };

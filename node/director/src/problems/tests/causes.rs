@@ -3,9 +3,10 @@
 use twinrail_failover::Moment;
 use twinrail_proto::domain::{AdapterId, Rail, ResourceKind};
 use twinrail_proto::grpc::v1::Reason;
+use twinrail_raft_store::state::{Operation, ServiceAction, State};
 
 use super::list::settled;
-use super::{cluster, deploy, healthy, key, name};
+use super::{apply, cluster, deploy, healthy, key, name};
 use crate::problems::detect;
 use crate::problems::disks::DiskWatch;
 use crate::problems::observed::*;
@@ -178,4 +179,31 @@ fn a_silent_diskless_server_may_be_booting() {
     let causes = detect(&state, &observed).into_causes();
     let advice: Vec<&str> = causes.values().filter_map(|finding| finding.next_step.as_deref()).collect();
     assert!(matches!(advice[..], [step] if step.contains("while it starts a kernel")), "{advice:?}");
+}
+
+#[test]
+fn a_profile_that_waits_is_listed_with_the_problem_of_its_dependency() {
+    let mut state = cluster();
+    deploy(&mut state, "c", 3);
+    for (profile, dependency) in [("b", "a"), ("c", "b")] {
+        let mut application = state.profiles()[&name(profile)].value.application.clone();
+        application.recovery.after.insert(name(dependency));
+        let description = Default::default();
+        apply(&mut state, Operation::UpdateProfile { name: name(profile), application, if_match: None, description });
+    }
+    let list = |state: &State, of_first: Application| {
+        let mut observed = healthy(state);
+        let cause = Cause::new(Reason::WaitingForProfile, "");
+        let waits = Application::Busy { step: "start".to_owned(), waits_for: Some(cause.clone()) };
+        let all = [of_first, Application::Failed { cause, gave_up: None }, waits];
+        reports(&mut observed).zip(all).for_each(|(report, application)| report.application = application);
+        settled(&detect(state, &observed))
+    };
+    let failed = Application::Failed { cause: Cause::new(Reason::ServiceFailed, ""), gave_up: None };
+    assert_eq!(list(&state, failed), ["Critical profiles/a ServiceFailed a b c"]);
+    apply(&mut state, Operation::ControlService { profile: name("a"), action: ServiceAction::Stop, if_match: None });
+    assert_eq!(
+        list(&state, Application::Ready),
+        ["Critical profiles/a WaitingForProfile b c", "Info profiles/a ApplicationStopped a"]
+    );
 }
