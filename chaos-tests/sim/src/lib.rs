@@ -5,5 +5,6 @@
 //!   model      the protocol, small enough for all its states to be gone through
 //! ```
 
+pub mod application;
 pub mod model;
 pub mod sim;

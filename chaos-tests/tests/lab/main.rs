@@ -43,6 +43,7 @@ mod network_problems;
 mod npiv_limits;
 mod one_timing;
 mod other_stores;
+mod outside_faults;
 mod permits;
 mod planned_moves;
 mod power_cuts;

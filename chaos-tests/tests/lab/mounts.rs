@@ -47,7 +47,15 @@ fn a_disk_has_one_writer() -> Result<()> {
         ensure!(remarks.contains("LUN 1 is the same disk") && remarks.contains("a/hba0"), "no warning: {remarks}");
 
         cli.run(&format!("profile update {writer} --remove-mount data"))?;
-        wait_until(WITHIN, "the second profile to get the disk", || is_mounted(refused))
+        wait_until(WITHIN, "the second profile to get the disk", || is_mounted(refused))?;
+
+        cli.must_fail("profile update raw --mount disk,vhba=hba0,lun=1,raw --wait", "writes to the same disk")?;
+        let has_link = || Ok(lab.script("s1", &format!("test -b {}/s1/mnt/raw/disk", lab.run_dir().display())).is_ok());
+        ensure!(!has_link()?, "a second writer got the raw disk");
+        cli.run(&format!("profile update {refused} --remove-mount data"))?;
+        wait_until(WITHIN, "the link to the raw disk", has_link)?;
+        cli.must_fail(&format!("profile update {writer} --mount data,vhba=hba0,lun=1 --wait"), "profile raw on server")
+            .map(drop)
     })
 }
 

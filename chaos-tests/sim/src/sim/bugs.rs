@@ -36,6 +36,7 @@ twinrail_harness::named! { Bug "bug" {
     StaleSwitch "stale-switch" "a late switch request counts for a later preparation",
     TargetServed "target-served" "directors serve the vNICs of a prepared target",
     PermitUnrecorded "permit-unrecorded" "a director grants permits that the leader does not wait for",
+    ExpiryIgnored "expiry-ignored" "an agent does not tell its supervisor that a permit has expired",
     FailedStopIgnored "failed-stop-ignored" "a director takes a failed stop of a service for a success",
     FailedStartAwaited "failed-start-awaited" "a director keeps waiting for a service whose start has failed",
     ExhaustionIgnored "exhaustion-ignored" "a service that has no restart left stays on its server",
@@ -60,7 +61,7 @@ impl harness::Bug for Bug {
             // The kernel keeps sending without its agent. The mild faults keep kills from taking the quorum too often.
             Self::TrafficIgnored => vec![Kind::Kill, Kind::Jump, Kind::SlowArray, Kind::RailOut],
             // Only a server that is cut off keeps its service running.
-            Self::PermitUnrecorded => vec![Kind::Isolate],
+            Self::PermitUnrecorded | Self::ExpiryIgnored => vec![Kind::Isolate],
             _ => Vec::new(),
         }
     }

@@ -5,6 +5,7 @@ use std::rc::Rc;
 
 use twinrail_control::moves::Application;
 use twinrail_control::{AgentEvent, LeaseGrant, PermitGrant, Renewal};
+use twinrail_failover::application::Goal;
 use twinrail_failover::grace::{Boot, Consent, Request};
 use twinrail_failover::{Moment, agent};
 use twinrail_proto::domain::{AdapterId, Epoch, Name, Revision};
@@ -163,11 +164,7 @@ pub struct Assigned {
 pub struct ServicePlan {
     /// The revision of the profile.
     pub revision: Revision,
-    pub bound_since: Revision,
-    /// The revision at which a move asked for the stop.
-    pub stopping_since: Option<Revision>,
-    pub needs_permit: bool,
-    pub restart_limit: Option<u32>,
+    pub goal: Goal,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -16,7 +16,7 @@ use super::new_machine::replace_machine;
 use super::params::{FAILOVER_WITHIN, HEAL_WITHIN, Params, SAFETY, WARM_UP};
 use super::queue::{MILLI, Nanos, SECOND};
 use super::quorum_loss::lose_quorum;
-use super::recovery::break_service;
+use super::recovery::{await_services, break_service, break_service_everywhere};
 use super::replacement::{free_spares, lose_server};
 use super::rng::{Rng, Stream};
 use super::server::Server;
@@ -32,6 +32,9 @@ const CALM: Nanos = 2 * SECOND;
 const DEAD_MINORITY: u64 = 300;
 /// The phase with a bad path takes longer than all others together. These seeds include every other choice.
 const BAD_PATH_EVERY: u64 = 3;
+
+/// Of the worlds with services and spares, every fourth has a fault that no move helps against. It takes over a minute.
+const OUTSIDE_FAULT_EVERY: u64 = 40;
 
 pub type Options = harness::Options<Bug>;
 pub type Outcome = harness::Outcome<Figures>;
@@ -113,6 +116,9 @@ fn run(options: &Options, judge: Judge) -> Outcome {
     if world.run_until(WARM_UP + SAFETY) {
         let dead = chance.permille(DEAD_MINORITY).then(|| director(&mut chance, &world));
         healed = heal(&mut world, dead);
+        if healed.is_some() {
+            await_services(&mut world);
+        }
         if healed.is_some() && world.ctx.params.spare_servers > 0 {
             free_spares(&mut world);
             replacement = world.run_until(world.ctx.now + CALM).then(|| lose_server(&mut world)).flatten();
@@ -127,7 +133,13 @@ fn run(options: &Options, judge: Judge) -> Outcome {
         }
         if healed.is_some() && world.ctx.params.services && world.ctx.params.spare_servers > 0 {
             free_spares(&mut world);
-            recovery = world.run_until(world.ctx.now + 2 * CALM).then(|| break_service(&mut world)).flatten();
+            if world.run_until(world.ctx.now + 2 * CALM) {
+                match options.seed % OUTSIDE_FAULT_EVERY == 2 {
+                    true => break_service_everywhere(&mut world),
+                    false => recovery = break_service(&mut world),
+                }
+                await_services(&mut world);
+            }
         }
         if healed.is_some() && dead.is_none() && options.seed.is_multiple_of(BAD_PATH_EVERY) {
             has_bad_path = damage_path(&mut world, &mut Rng::new(options.seed, Stream::Paths));

@@ -5,6 +5,7 @@ use std::rc::Rc;
 
 use twinrail_control::{AgentEvent, Event, PermitGrant, needs_permit};
 use twinrail_failover::agent::{AssignedAdapter, AssignedProfile, Assignment, Phase, Route};
+use twinrail_failover::application::Goal;
 use twinrail_failover::{Moment, permit, spares};
 use twinrail_proto::domain::{Adapter, AdapterId, BindingPhase, Name, Profile, Revision};
 
@@ -86,7 +87,8 @@ impl Director {
         let name = &ctx.names.servers[usize::from(server)];
         let grant = match ctx.has(Bug::PermitUnrecorded) {
             true => {
-                let profiles = self.services(name).into_iter().map(|(profile, plan)| (profile, plan.bound_since));
+                let profiles =
+                    self.services(name).into_iter().map(|(profile, plan)| (profile, Revision(plan.goal.bound_since)));
                 Some(PermitGrant { duration: permit::SHORTEST, profiles: profiles.collect() })
             }
             false => self.driver.core.grant_permits(name, &self.state, self.now(ctx)),
@@ -99,14 +101,17 @@ impl Director {
     fn services(&self, server: &Name) -> BTreeMap<Name, ServicePlan> {
         let active = |profile: &Profile| {
             let binding = profile.binding.as_ref().filter(|binding| binding.phase == BindingPhase::Active)?;
-            let plan = ServicePlan {
-                revision: self.state.profiles()[&profile.name].modified,
-                bound_since: binding.since?,
-                stopping_since: binding.stopping_since(),
+            let goal = Goal {
+                bound_since: binding.since?.0,
+                stopping_since: binding.stopping_since().unwrap_or_default().0,
+                has_addresses: true,
+                has_mounts: !profile.vhbas.is_empty(),
+                has_service: true,
                 needs_permit: needs_permit(&self.state, profile),
                 restart_limit: profile.application.recovery.restart_limit(),
+                ..Goal::default()
             };
-            Some((profile.name.clone(), plan))
+            Some((profile.name.clone(), ServicePlan { revision: self.state.profiles()[&profile.name].modified, goal }))
         };
         self.state
             .profiles_on(server)

@@ -71,6 +71,8 @@ pub struct Server {
     attached: [Option<u64>; 8],
     up: [[bool; 2]; 8],
     released: BTreeMap<Name, Revision>,
+    /// The releases that wait for the end of a protected service.
+    releasing: Releases,
     vnics: BTreeMap<AdapterId, Vnic>,
     initiators: BTreeMap<AdapterId, Initiator>,
     /// By the revision of their preparation.
@@ -101,6 +103,7 @@ impl Server {
             attached: [None; 8],
             up: Default::default(),
             released: BTreeMap::new(),
+            releasing: Vec::new(),
             vnics: BTreeMap::new(),
             initiators: BTreeMap::new(),
             guests: BTreeMap::new(),
@@ -114,7 +117,8 @@ impl Server {
     pub fn start(&mut self, kept: AgentMemory, ctx: &mut Context) {
         let (me, life, clock, values) = (self.me, self.life + 1, self.clock.clone(), self.values);
         let (vnics, guests) = (std::mem::take(&mut self.vnics), std::mem::take(&mut self.guests));
-        let services = std::mem::take(&mut self.services);
+        let mut services = std::mem::take(&mut self.services);
+        services.start_agent();
         *self = Self { vnics, guests, services, boot: self.boot, ..Self::new(me, clock, ctx) };
         (self.life, self.runs, self.values) = (life, true, values);
         self.rng = ctx.rng_of(Stream::Servers, Node::Server(me), life);
@@ -128,6 +132,7 @@ impl Server {
 
     pub fn stop(&mut self, power_lost: bool, ctx: &mut Context) -> AgentMemory {
         self.runs = false;
+        self.services.kill_agent();
         ctx.network.set_running(self.node(), false, ctx.now);
         ctx.network.close_all(self.node());
         self.leave_vnics(ctx);
@@ -156,6 +161,7 @@ impl Server {
         if !self.runs {
             return self.speak(ctx);
         }
+        self.acknowledge_releases(ctx);
         self.hear_beacons(ctx);
         self.look_at_paths(ctx);
         self.stay_attached(ctx);
@@ -198,7 +204,14 @@ impl Server {
     /// What waited for the disk may be told.
     pub fn on_flushed(&mut self, ctx: &mut Context) {
         let Ok(Some(released)) = self.disk.flush(ctx.now) else { return };
-        for (profile, revision) in released {
+        self.releasing.extend(released);
+        self.acknowledge_releases(ctx);
+    }
+
+    fn acknowledge_releases(&mut self, ctx: &mut Context) {
+        let due: Releases =
+            self.releasing.extract_if(.., |(profile, _)| !self.services.delays_release(profile)).collect();
+        for (profile, revision) in due {
             self.released.insert(profile.clone(), revision);
             for director in self.attached_directors() {
                 let said = AgentEvent::Released { profile: profile.clone(), revision };
@@ -218,7 +231,7 @@ impl Server {
             self.devices = assigned.devices.iter().copied().collect();
             self.follow_consents(assignment);
             self.follow_preparations(assigned, ctx.now);
-            self.services.assign(&assigned.services, assignment.revision);
+            self.services.assign(&assigned.services);
             if std::mem::take(&mut self.inherited) {
                 self.vnics.clear();
             }

@@ -1,21 +1,22 @@
-//! Services. While there are faults, a start or a stop takes a random time, and may fail. A service also crashes,
-//! and is restarted by the real [`Attempts`].
+//! The applications of a server, each run by the real supervisor on a simulated [`Machine`].
 //!
-//! A service keeps running while no agent runs. One that needs a permit runs for as long as it may: until the watchdog
-//! would reset the server. It stops at once when the agent learns that its profile has left, because a real agent
-//! delays its acknowledgement until then.
+//! While there are faults, each action takes a random time and may fail, services crash or hang, and file systems die.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use twinrail_control::moves::Application;
 use twinrail_control::recovery::{Observations, Observed};
 use twinrail_control::{AgentEvent, PermitGrant};
 use twinrail_failover::Moment;
+use twinrail_failover::application::{Action, Report, State, Wanted, reason};
 use twinrail_failover::permit::{Permit, RENEW_EVERY};
-use twinrail_failover::recovery::{Attempts, Condition, Next};
-use twinrail_proto::domain::{MoveProblem, Name, Revision};
+use twinrail_failover::recovery::Condition;
+use twinrail_proto::domain::{Name, Revision};
 
-use super::Server;
+use super::{Server, TICK};
+use crate::application::{Fate, FileSystem, Machine, Process};
+use crate::sim::bugs::Bug;
 use crate::sim::context::Context;
 use crate::sim::message::{Message, ServicePlan};
 use crate::sim::network::Node;
@@ -25,10 +26,11 @@ use crate::sim::queue::{MILLI, Nanos};
 use crate::sim::rng::Rng;
 
 const LONGEST_STEP: Nanos = 700 * MILLI;
-/// Per thousand starts and stops, the number that fail.
+const LONGEST_CHECK: Nanos = 30 * MILLI;
+/// Per thousand actions, the number that fail.
 const FAILURES: u64 = 200;
-/// A service that is started during the faults crashes within this time, unless the faults end first.
-const LONGEST_UPTIME: Nanos = 15_000 * MILLI;
+/// The mean time between the failures of a running application.
+const MEAN_UPTIME: Nanos = 8_000 * MILLI;
 
 #[derive(Debug, Default)]
 pub(super) struct Services {
@@ -40,176 +42,132 @@ pub(super) struct Services {
 
 #[derive(Debug)]
 struct Service {
+    /// The last plan for this server.
     plan: ServicePlan,
-    runs: bool,
-    permit: Option<Permit>,
-    step: Option<Step>,
-    /// Whether the step that the plan asks for has succeeded, once it has ended.
-    outcome: Option<bool>,
-    crashes_at: Option<Nanos>,
-    has_worked: bool,
-    restarts: Attempts,
-    is_exhausted: bool,
-}
-
-/// A start or a stop. It is never interrupted.
-#[derive(Debug)]
-struct Step {
-    /// That of the plan for which the step began.
-    stopping_since: Option<Revision>,
-    end: Nanos,
-    succeeds: bool,
+    machine: Machine,
 }
 
 impl Services {
-    /// `revision`: that of the assignment.
-    pub fn assign(&mut self, plans: &BTreeMap<Name, ServicePlan>, revision: Revision) {
-        self.by_profile.retain(|profile, service| match plans.get(profile) {
-            Some(plan) => plan.bound_since == service.plan.bound_since,
-            None => {
-                let stopping_since = service.plan.stopping_since.or(Some(revision));
-                service.follow(ServicePlan { stopping_since, ..service.plan });
-                service.runs && !service.plan.needs_permit
-            }
-        });
+    pub fn assign(&mut self, plans: &BTreeMap<Name, ServicePlan>) {
+        self.by_profile.retain(|_, service| !service.machine.has_left());
+        self.by_profile.values_mut().for_each(|service| service.machine.wanted = Wanted::Gone);
         for (profile, &plan) in plans {
-            let new = Service {
-                plan,
-                runs: false,
-                permit: None,
-                step: None,
-                outcome: None,
-                crashes_at: None,
-                has_worked: false,
-                restarts: Attempts::default(),
-                is_exhausted: false,
-            };
-            self.by_profile.entry(profile.clone()).or_insert(new).follow(plan);
+            let new = || Service { plan, machine: Machine::default() };
+            let service = self.by_profile.entry(profile.clone()).or_insert_with(new);
+            service.plan = plan;
+            service.machine.wanted = Wanted::Here(plan.goal);
         }
+    }
+
+    pub fn start_agent(&mut self) {
+        self.by_profile.values_mut().for_each(|service| service.machine.start_agent());
+    }
+
+    pub fn kill_agent(&mut self) {
+        self.by_profile.values_mut().for_each(|service| service.machine.kill_agent());
     }
 
     pub fn on_grant(&mut self, asked_at: Moment, grant: PermitGrant) {
-        let granted = Permit { asked_at, duration: grant.duration };
         for (profile, service) in &mut self.by_profile {
-            if grant.profiles.get(profile) == Some(&service.plan.bound_since) {
-                service.permit = Some(service.permit.map_or(granted, |permit| permit.renewed(granted)));
+            if let Some(bound_since) = grant.profiles.get(profile) {
+                service.machine.on_grant(bound_since.0, Permit { asked_at, duration: grant.duration });
             }
         }
     }
 
-    fn failures(&self) -> Observations {
+    /// Whether the release of the profile must not be acknowledged yet, because its protected service may be running.
+    pub fn delays_release(&self, profile: &Name) -> bool {
+        self.by_profile.get(profile).is_some_and(|service| service.machine.holds_permit())
+    }
+
+    fn observations(&self) -> Observations {
         let observe = |(profile, service): (&Name, &Service)| {
-            let condition =
-                Condition { is_stable: false, never_started: !service.has_worked, is_exhausted: service.is_exhausted };
-            (profile.clone(), Observed { revision: service.plan.revision, condition, failure: Some(failure()) })
+            let Report { condition, progress, .. } = service.report()?;
+            let observed =
+                Observed { revision: service.plan.revision, condition, failure: progress.failure().cloned() };
+            (condition != Condition::default()).then(|| (profile.clone(), observed))
         };
-        self.by_profile.iter().filter(|(_, service)| service.has_failed()).map(observe).collect()
+        self.by_profile.iter().filter_map(observe).collect()
     }
 
     pub fn report(&self, profile: &Name, revision: Revision) -> Application {
         let service = self.by_profile.get(profile).filter(|service| service.plan.revision == revision);
-        match service.map(|service| (service.outcome, service.plan.stopping_since)) {
-            None | Some((None, _)) => Application::Busy,
-            Some((Some(false), _)) => Application::Failed(Vec::new(), failure()),
-            Some((Some(true), None)) => Application::Running(Vec::new()),
-            Some((Some(true), Some(_))) => Application::Stopped(Vec::new()),
+        let Some(Report { progress, .. }) = service.and_then(Service::report) else { return Application::Busy };
+        match (progress.state(), progress.failure()) {
+            (State::Running, _) => Application::Running(Vec::new()),
+            (State::Stopped, _) => Application::Stopped(Vec::new()),
+            (_, Some(problem)) if problem.reason != reason::NO_PERMIT => {
+                Application::Failed(Vec::new(), problem.clone())
+            }
+            _ => Application::Busy,
         }
     }
-}
-
-fn failure() -> MoveProblem {
-    MoveProblem { reason: "REASON_SERVICE_FAILED".to_owned(), text: String::new() }
 }
 
 impl Service {
-    fn has_failed(&self) -> bool {
-        self.plan.stopping_since.is_none() && self.outcome == Some(false)
+    fn report(&self) -> Option<Report> {
+        self.machine.report().filter(|_| self.machine.wanted == Wanted::Here(self.plan.goal))
     }
 
-    fn works(&self) -> bool {
-        self.plan.stopping_since.is_none() && self.outcome == Some(true)
-    }
-
-    fn crash(&mut self, is_broken: bool, now: Nanos) {
-        if self.works() && (is_broken || self.crashes_at.is_some_and(|at| at <= now)) {
-            self.runs = false;
-            self.outcome = Some(false);
+    fn draw_failure(&mut self, rng: &mut Rng) {
+        let machine = &mut self.machine;
+        if !matches!(machine.process, Process::Runs { .. }) || rng.below(MEAN_UPTIME / TICK) != 0 {
+            return;
         }
-        self.has_worked |= self.works();
-    }
-
-    /// Returns whether to start the service again. It counts as failed until that succeeds.
-    fn recover(&mut self, now: Moment) -> bool {
-        if self.works() {
-            self.restarts.on_working(now);
-        }
-        let limit = self.plan.restart_limit.filter(|_| self.has_failed() && self.step.is_none());
-        let next = limit.map(|limit| self.restarts.on_failure(limit, now));
-        self.is_exhausted = next == Some(Next::GiveUp);
-        next == Some(Next::Repair)
-    }
-
-    fn follow(&mut self, plan: ServicePlan) {
-        if std::mem::replace(&mut self.plan, plan).stopping_since != plan.stopping_since {
-            self.outcome = None;
-        }
-    }
-
-    fn enforce_permit(&mut self, now: Moment) {
-        if self.permit.take_if(|permit| now >= permit.reset_at()).is_some() {
-            self.runs = false;
-            self.step = None;
-            self.restarts.on_outage();
-            self.outcome = None;
-        }
-    }
-
-    fn advance(&mut self, restarts: bool, rng: &mut Rng, now: Nanos) {
-        let stopping_since = self.plan.stopping_since;
-        if let Some(step) = self.step.take_if(|step| now >= step.end) {
-            self.runs &= step.succeeds == step.stopping_since.is_none();
-            self.outcome = (step.stopping_since == stopping_since).then_some(step.succeeds);
-        }
-        let is_permitted = stopping_since.is_some() || !self.plan.needs_permit || self.permit.is_some();
-        if self.step.is_none() && (self.outcome.is_none() || restarts) && is_permitted {
-            let has_faults = (WARM_UP..WARM_UP + SAFETY).contains(&now);
-            let end = if has_faults { now + rng.below(LONGEST_STEP) } else { now };
-            self.step = Some(Step { stopping_since, end, succeeds: !(has_faults && rng.permille(FAILURES)) });
-            self.crashes_at = Some(end + rng.below(LONGEST_UPTIME)).filter(|at| has_faults && *at < WARM_UP + SAFETY);
-            self.runs |= stopping_since.is_none();
+        match rng.below(8) {
+            0 if machine.file_system == FileSystem::Mounted => machine.file_system = FileSystem::Failed,
+            // Without a restart, nothing ends a hang, and it would block every later move.
+            1 if self.plan.goal.restart_limit.is_some() => machine.process = Process::Hangs,
+            _ => machine.process = Process::None,
         }
     }
 }
 
+fn draw_fate(action: Action, rng: &mut Rng) -> Fate {
+    let is_slow = matches!(action, Action::Start | Action::Stop { .. } | Action::Fence | Action::Remove { .. });
+    let takes = Duration::from_nanos(rng.below(if is_slow { LONGEST_STEP } else { LONGEST_CHECK }));
+    Fate { takes, fails: rng.permille(FAILURES) }
+}
+
 impl Server {
-    pub fn break_service(&mut self, profile: &Name) {
-        self.services.broken = Some(profile.clone());
+    /// `None` ends the fault.
+    pub fn break_service(&mut self, profile: Option<&Name>) {
+        self.services.broken = profile.cloned();
     }
 
     pub fn runs_service(&self, profile: &Name) -> bool {
-        self.services.by_profile.get(profile).is_some_and(Service::works)
+        let report = self.services.by_profile.get(profile).and_then(Service::report);
+        report.is_some_and(|report| report.progress.state() == State::Running)
+    }
+
+    /// Whether the service has crashed, and its settings allow no further restart here.
+    pub fn has_given_up(&self, profile: &Name) -> bool {
+        self.services.by_profile.get(profile).is_some_and(|service| service.machine.has_crashed_for_good())
     }
 
     pub(super) fn run_services(&mut self, ctx: &mut Context) {
         let now = self.clock.moment(ctx.now);
+        let has_faults = (WARM_UP..WARM_UP + SAFETY).contains(&ctx.now);
         for (profile, service) in &mut self.services.by_profile {
-            service.enforce_permit(now);
-            if self.runs {
-                let restarts = service.recover(now);
-                service.advance(restarts, &mut self.rng, ctx.now);
+            if has_faults {
+                service.draw_failure(&mut self.rng);
             }
-            service.crash(self.services.broken.as_ref() == Some(profile), ctx.now);
-            if service.runs {
-                let ServicePlan { bound_since: since, needs_permit, .. } = service.plan;
+            let machine = &mut service.machine;
+            machine.surroundings.is_broken = self.services.broken.as_ref() == Some(profile);
+            machine.ignores_expiry = ctx.has(Bug::ExpiryIgnored);
+            machine.advance(now, |action| if has_faults { draw_fate(action, &mut self.rng) } else { Fate::default() });
+            if machine.process != Process::None {
+                let since = Revision(machine.started_under);
+                let needs_permit = service.plan.goal.needs_permit;
                 ctx.observe(&Observation::ServiceRuns { server: self.me, profile, since, needs_permit });
             }
         }
-        let needs_permits = self.services.by_profile.values().any(|service| service.plan.needs_permit);
+        let needs_permits = self.services.by_profile.values().any(|service| service.plan.goal.needs_permit);
         if self.runs && ctx.params.services && now >= self.services.ask_at {
             self.services.ask_at = now + RENEW_EVERY;
             for director in self.attached_directors() {
-                let failures = AgentEvent::Applications(self.services.failures());
-                ctx.stream(self.node(), Node::Director(director), Message::Agent(failures));
+                let observations = AgentEvent::Applications(self.services.observations());
+                ctx.stream(self.node(), Node::Director(director), Message::Agent(observations));
                 if needs_permits {
                     ctx.stream(self.node(), Node::Director(director), Message::AskPermits { asked_at: now });
                 }
