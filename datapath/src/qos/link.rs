@@ -43,7 +43,8 @@ impl Link {
         Self { role, configured_mbps: None, detected_mbps: link_speed(device), qdisc, index, grantor: <_>::default() }
     }
 
-    /// Follows a change of speed, and installs the qdisc again if it or its device was removed.
+    /// Follows a change of speed, and installs the qdisc again if it or its device was removed. Call it directly after
+    /// [`Self::sample`], which shows the classes and queues that were removed.
     pub fn repair(&mut self, device: &str) {
         self.detected_mbps = link_speed(device).or(self.detected_mbps);
         self.index = interface_index(device).unwrap_or(0);
@@ -51,6 +52,8 @@ impl Link {
             // The claim must be released before it is taken again.
             self.qdisc = Err(NotEnforced::Failed(String::new()));
             self.qdisc = Qdisc::open(device);
+        } else if self.qdisc.as_mut().is_ok_and(Qdisc::forget_removed) {
+            tracing::warn!(device, "restoring QoS classes or queues that had been removed");
         }
     }
 
@@ -122,6 +125,19 @@ impl Qdisc {
         }
         let installed = htb::classes(index).map_err(failed)?.iter().map(|it| (it.0, Settings::default())).collect();
         Ok(Self { index, _claim: claim, installed, planned: <_>::default(), sample: (monotonic_ns(), <_>::default()) })
+    }
+
+    /// Makes the next write restore what the last sample lacks. Returns whether it lacks anything.
+    fn forget_removed(&mut self) -> bool {
+        let present = &self.sample.1;
+        let mut is_damaged = self.installed.extract_if(|class, _| !present.contains_key(class)).count() > 0;
+        for (class, settings) in &mut self.installed {
+            is_damaged |= settings.queue.take_if(|_| !present[class].has_queue).is_some();
+        }
+        if is_damaged {
+            self.planned = <_>::default();
+        }
+        is_damaged
     }
 
     fn write(&mut self, planned: Vec<(u32, Settings)>, prune: bool) -> io::Result<()> {

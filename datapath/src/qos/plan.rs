@@ -193,7 +193,7 @@ mod tests {
             (demand(0, 100, Some(50)), 50, 7, false, Some(Bottleneck::Receiver)),
         ];
         for (demand, mbps, drops, link_full, expected) in rows {
-            let samples = [ClassStats::default(), ClassStats { bytes: from_mbps(mbps), drops, backlog: 0 }];
+            let samples = [ClassStats::default(), ClassStats { bytes: from_mbps(mbps), drops, ..<_>::default() }];
             assert_eq!(bottleneck(&demand, samples, 1000, link_full), expected, "{demand:?} at {mbps}");
         }
     }

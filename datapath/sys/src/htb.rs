@@ -54,6 +54,8 @@ pub struct ClassStats {
     pub drops: u32,
     /// The bytes that are queued.
     pub backlog: u32,
+    /// False for an inner class, and for a leaf with the kernel's default queue.
+    pub has_queue: bool,
 }
 
 /// The handle and kind of a device's root qdisc. The kernel's default qdisc has the handle 0.
@@ -118,7 +120,8 @@ pub fn classes(device: i32) -> io::Result<Vec<(u32, ClassStats)>> {
         let stats = find_attribute(answer.get(TCMSG..).unwrap_or_default(), TCA_STATS).unwrap_or_default();
         let [drops, backlog] = [12, 32].map(|at| u32::from_ne_bytes(field(stats, at)));
         let bytes = u64::from_ne_bytes(field(stats, 0));
-        all.push((u32::from_ne_bytes(field(answer, 8)), ClassStats { bytes, drops, backlog }));
+        let has_queue = field(answer, 16) != [0; 4];
+        all.push((u32::from_ne_bytes(field(answer, 8)), ClassStats { bytes, drops, backlog, has_queue }));
     })?;
     all.retain(|(class, _)| class & !0xffff == HANDLE);
     Ok(all)
