@@ -15,8 +15,9 @@ use crate::event::Events;
 use crate::kernel::{Cells, DatapathKind, KernelDatapath};
 use crate::learned::Learned;
 use crate::outbox::Outbox;
+use crate::periodic::Periodic;
 use crate::qos::OwnGrants;
-use crate::rail::{RailEnds, RailKind, Rails};
+use crate::rail::{RailEnds, RailKind, Rails, neighbour_retry};
 use crate::rail_side::RailSide;
 use crate::recorder::{Pen, Recorded, Recorder};
 use crate::tempo::SharedTempo;
@@ -49,6 +50,8 @@ pub(crate) struct Shared {
     /// Which rails send frames by RDMA.
     pub rdma: [bool; 2],
     pub grants: Arc<OwnGrants>,
+    /// None: the machine is simulated.
+    _neighbour_retry: Option<Periodic>,
 }
 
 impl Parts {
@@ -56,6 +59,7 @@ impl Parts {
     pub fn open(role: Role, config: &RailsConfig, recorder: Option<&Path>, events: Events) -> Result<Self, StartError> {
         let mut shared = Shared::new(config, Clock::Monotonic, events);
         let rails = Rails::open(config, shared.header)?;
+        shared._neighbour_retry = Some(neighbour_retry::keep_short(config).map_err(StartError::wait)?);
         shared.recorder = recorder.map(Recorder::open).transpose()?.map(Arc::new);
         shared.kernel = start_kernel(role, config, shared.recorder.as_deref())?;
         // The eBPF loader has parsed and freed the kernel's type information, some 20 MB.
@@ -133,6 +137,7 @@ impl Shared {
             accepts_udp_super_frames: config.accepts_udp_super_frames,
             rdma: config.kinds.each_ref().map(RailKind::sends_frames_by_rdma),
             grants: Arc::default(),
+            _neighbour_retry: None,
         }
     }
 }

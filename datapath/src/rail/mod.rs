@@ -27,6 +27,7 @@ use verbs::VerbsConfig;
 
 #[cfg(feature = "testing")]
 pub mod chaos;
+pub(crate) mod neighbour_retry;
 mod reassembly;
 #[cfg(feature = "testing")]
 pub mod sim;

@@ -9,9 +9,7 @@ use std::os::fd::{AsFd, BorrowedFd};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 
-use twinrail_datapath_sys::{
-    ReceiveQueue, SendBatch, SendQueue, UdpSocket, device_of_address, mark_control, mtu_of_address,
-};
+use twinrail_datapath_sys::{ReceiveQueue, SendBatch, SendQueue, UdpSocket, mark_control, mtu_of_address};
 use twinrail_proto::rail::{
     FRAGMENT_HEADER_LENGTH, Fragment, HEADER_LENGTH, Header, Kind, MAX_FRAGMENTS, Message, parse,
 };
@@ -52,7 +50,6 @@ pub fn open(address: IpAddr, port: u16, header: Header, memory: &mut Memory) -> 
         UdpSocket::bind_with_senders(SocketAddr::new(address, port)).map_err(failed)?;
     mark_control(&control).map_err(failed)?;
     let limit = Arc::new(AtomicU32::new(datagram_limit(address)));
-    resolve_quickly(address);
     let header = Header { kind: Kind::Fragment, ..header }.encode();
     let lane = |socket: &UdpSocket, number| -> Result<Lane, StartError> {
         Ok(Lane {
@@ -92,28 +89,6 @@ fn datagram_limit(address: IpAddr) -> u32 {
 /// The length of the IP and UDP headers.
 pub(crate) fn headers(address: IpAddr) -> u32 {
     if address.is_ipv4() { 28 } else { 48 }
-}
-
-/// How long the kernel waits before it asks again for a neighbour's link address, in ms. Its default is a second, and a
-/// first question that is lost while a rail comes back would keep the path down for so long.
-const NEIGHBOUR_RETRY_MS: u32 = 20;
-
-/// A rail that works only after a second is not worth a failed start: what cannot be set is logged.
-fn resolve_quickly(address: IpAddr) {
-    let family = if address.is_ipv4() { "ipv4" } else { "ipv6" };
-    let done = device_of_address(address).and_then(|device| match device {
-        Some(device) => {
-            let setting = format!("/proc/sys/net/{family}/neigh/{device}/retrans_time_ms");
-            std::fs::write(setting, NEIGHBOUR_RETRY_MS.to_string())
-        }
-        None => Ok(()),
-    });
-    if let Err(error) = done {
-        tracing::warn!(
-            %address, %error,
-            "cannot lower the ARP/NDP retry interval; this rail may take a second longer to recover from an outage"
-        );
-    }
 }
 
 struct UdpSender {
