@@ -16,6 +16,7 @@ use fuser::{
     ReplyEmpty, ReplyEntry, ReplyOpen, ReplyWrite, ReplyXattr, Session, TimeOrNow, WriteFlags,
 };
 use parking_lot::Mutex;
+use rustix::fs::{AtFlags, CWD, StatxAttributes, StatxFlags, statx};
 use twinrail_datapath::Priority;
 use twinrail_storage::nbd::{self, BlockDevice, Request, Ticket, Zeroing};
 
@@ -51,6 +52,8 @@ type Table = Arc<Mutex<BTreeMap<u64, DiskFile>>>;
 /// The mounted file system. Dropping it unmounts it.
 pub struct Files {
     session: Option<BackgroundSession>,
+    /// Sessions that another program has unmounted. They serve their loop devices until those are detached.
+    unmounted: Vec<BackgroundSession>,
     folder: PathBuf,
     table: Table,
     /// Prevents a deadlock when this process is killed as the last one of its mount namespace. The kernel would unmount
@@ -62,25 +65,25 @@ pub struct Files {
 impl Files {
     /// `source` is what the mount is known by.
     pub fn mount(folder: &Path, source: &str) -> io::Result<Self> {
-        std::fs::create_dir_all(folder)?;
         let _mount_namespace = File::open("/proc/thread-self/ns/mnt")?;
         let table = Table::default();
-        let mut config = Config::default();
-        config.mount_options = vec![
-            MountOption::FSName(source.to_owned()),
-            MountOption::DefaultPermissions,
-            MountOption::NoDev,
-            MountOption::NoSuid,
-            MountOption::NoExec,
-        ];
-        let session = Session::new(Luns { table: Arc::clone(&table) }, folder, &config)?;
-        // The session's threads inherit the priority of the thread that starts them.
-        let starter = std::thread::Builder::new().spawn(move || {
-            Priority::Disks.take();
-            session.spawn()
-        })?;
-        let session = starter.join().map_err(|_| io::Error::other("a FUSE thread panicked"))??;
-        Ok(Self { session: Some(session), folder: folder.to_owned(), table, _mount_namespace })
+        let session = Some(start(folder, source, &table)?);
+        Ok(Self { session, unmounted: Vec::new(), folder: folder.to_owned(), table, _mount_namespace })
+    }
+
+    /// Mounts the file system again after `umount --lazy`. Without it, no further LUN could get a loop device.
+    pub fn restore(&mut self, source: &str) -> io::Result<()> {
+        let status = statx(CWD, &self.folder, AtFlags::STATX_DONT_SYNC, StatxFlags::empty());
+        let is_unmounted = status.map_or_else(
+            |error| error == rustix::io::Errno::NOENT,
+            |status| (status.stx_attributes_mask - status.stx_attributes).contains(StatxAttributes::MOUNT_ROOT),
+        );
+        if is_unmounted {
+            self.unmounted.retain(|session| !session.guard.is_finished());
+            self.unmounted.extend(self.session.replace(start(&self.folder, source, &self.table)?));
+            tracing::warn!(directory = ?self.folder, "restored a vHBA's FUSE file system, which had been unmounted");
+        }
+        Ok(())
     }
 
     pub fn show(&self, lun: u16, shown: DiskFile) -> PathBuf {
@@ -92,6 +95,25 @@ impl Files {
     pub fn hide(&self, lun: u16, generation: u64) {
         self.table.lock().remove(&inode(lun, generation));
     }
+}
+
+fn start(folder: &Path, source: &str, table: &Table) -> io::Result<BackgroundSession> {
+    std::fs::create_dir_all(folder)?;
+    let mut config = Config::default();
+    config.mount_options = vec![
+        MountOption::FSName(source.to_owned()),
+        MountOption::DefaultPermissions,
+        MountOption::NoDev,
+        MountOption::NoSuid,
+        MountOption::NoExec,
+    ];
+    let session = Session::new(Luns { table: Arc::clone(table) }, folder, &config)?;
+    // The session's threads inherit the priority of the thread that starts them.
+    let starter = std::thread::Builder::new().spawn(move || {
+        Priority::Disks.take();
+        session.spawn()
+    })?;
+    starter.join().map_err(|_| io::Error::other("a FUSE thread panicked"))?
 }
 
 impl Drop for Files {

@@ -87,6 +87,10 @@ impl Nodes {
 
     /// Makes and removes what it takes. What did not work is tried again by the next call.
     pub fn follow(&mut self, disks: &BTreeMap<u16, DiskState>, vhba: &Vhba) {
+        // Existing devices work without the mount, and a LUN that cannot get a device reports that.
+        if let Some(Err(error)) = self.files.as_mut().map(|files| files.restore(&self.prefix)) {
+            tracing::debug!(directory = ?self.folder, %error, "cannot mount a vHBA's FUSE file system again");
+        }
         self.restore_pins();
         let gone: Vec<u16> =
             self.devices.iter().filter(|(lun, it)| !it.serves(disks.get(lun))).map(|(lun, _)| *lun).collect();
