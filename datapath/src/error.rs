@@ -80,6 +80,8 @@ pub enum EdgeError {
     MakeDevice { name: String, source: io::Error },
     #[error("cannot set the MAC address, MTU and queue length of the device {name:?}")]
     Configure { name: String, source: io::Error },
+    #[error("another program has changed the device {name:?}, and it cannot be restored")]
+    Repair { name: String, source: io::Error },
     #[error("cannot poll {what:?} for frames")]
     Watch { what: String, source: io::Error },
 }

@@ -100,9 +100,9 @@ pub use server::SteppedServer;
 pub use server::{Carried, ServerAdapter, ServerDatapath, ServerTable};
 pub use tempo::Tempo;
 pub use twinrail_datapath_sys::{
-    InterfaceAddress, LinkTraffic, WatchdogDevice, begin_connection, device_of_address, discard_on_close,
-    interface_addresses, interface_index, link_speed, link_traffic, listen_on_rail, load_kernel, mark_control_stream,
-    monotonic_ns, mtu_of_address, remove_moved_links, reset_inherited_settings,
+    InterfaceAddress, LinkTraffic, Notifications, WatchdogDevice, begin_connection, device_of_address,
+    discard_on_close, interface_addresses, interface_index, link_speed, link_traffic, listen_on_rail, load_kernel,
+    mark_control_stream, monotonic_ns, mtu_of_address, remove_moved_links, reset_inherited_settings,
 };
 pub use waiter::{Bell, Waiter};
 pub use way::{Detour, detour, is_address_missing};

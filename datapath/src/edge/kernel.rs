@@ -158,7 +158,7 @@ pub fn mac_of(device: &str) -> Option<[u8; 6]> {
 }
 
 /// Whether that is the answer for a device that is not there.
-pub(super) fn is_missing(error: &io::Error) -> bool {
+pub(crate) fn is_missing(error: &io::Error) -> bool {
     error.kind() == io::ErrorKind::NotFound || error.raw_os_error() == Some(19 /* ENODEV */)
 }
 

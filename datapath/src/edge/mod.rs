@@ -21,6 +21,7 @@ pub mod memory;
 pub mod monitor;
 pub(crate) mod pair;
 pub mod probe_port;
+pub(crate) mod settings;
 pub mod tap;
 pub mod vm;
 
@@ -101,6 +102,11 @@ pub trait Device: Send + Sync {
     /// The number of the device at which the kernel's program takes its frames.
     fn index(&self) -> Option<u32> {
         None
+    }
+    /// Restores the settings and filters that another program has changed. A vNIC that was renamed, or moved to another
+    /// network namespace, keeps its settings.
+    fn repair(&self, _spec: &DeviceSpec) -> io::Result<()> {
+        Ok(())
     }
     /// It is to stay when this process ends, if it can.
     fn keep(&self) {}

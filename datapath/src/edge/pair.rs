@@ -15,6 +15,7 @@ use twinrail_proto::domain::AdapterId;
 use twinrail_proto::rail::{OFFLOAD_LENGTH, OffloadHeader, TAG_LENGTH};
 
 use super::kernel::{check_name, configure};
+use super::settings::Settings;
 use super::{Device, DeviceSpec, Devices};
 use crate::error::EdgeError;
 use crate::kernel::{AGENT_END, FOR_USER_SPACE, KernelDatapath, LARGEST_MTU, agent_ends, lock, silence};
@@ -184,6 +185,15 @@ impl Device for Pair {
 
     fn index(&self) -> Option<u32> {
         Some(self.index as u32)
+    }
+
+    fn repair(&self, spec: &DeviceSpec) -> io::Result<()> {
+        Settings { alias: Some(&spec.name), ..Settings::internal(LARGEST_MTU) }.restore(self.index)?;
+        if card(spec).is_err() {
+            return Ok(());
+        }
+        Settings::of_vnic(spec).restore(interface_index(&spec.name)?)?;
+        switch_offloads_off(&spec.name, is_beyond_user_space)
     }
 
     fn keep(&self) {

@@ -13,6 +13,7 @@ use twinrail_datapath_sys::{LinkFacts, Tap, interface_index, link_facts, remove_
 use twinrail_proto::domain::AdapterId;
 
 use super::kernel::{check_name, configure};
+use super::settings::Settings;
 use super::{Device, DeviceSpec, Devices};
 use crate::error::EdgeError;
 use crate::kernel::lock;
@@ -45,6 +46,8 @@ struct Register {
 struct TapDevice {
     adapter: AdapterId,
     open: OpenTap,
+    /// Identifies the device if its alias is removed. `None`: it was adopted while in another namespace.
+    index: Option<i32>,
     register: Arc<Register>,
     gone: AtomicBool,
     kept: AtomicBool,
@@ -100,7 +103,8 @@ impl Devices for TapDevices {
         let inherited = lock(&self.inherited).remove(&spec.adapter);
         let open = inherited.map_or_else(|| self.make(spec), |it| self.adopt(spec, it))?;
         let (adapter, register) = (spec.adapter, Arc::clone(&self.register));
-        Ok(Arc::new(TapDevice { adapter, open, register, gone: false.into(), kept: false.into() }))
+        let index = open.link(adapter).map(|(index, _)| index);
+        Ok(Arc::new(TapDevice { adapter, open, index, register, gone: false.into(), kept: false.into() }))
     }
 
     fn change(&self, spec: &DeviceSpec) -> Result<(), EdgeError> {
@@ -161,6 +165,17 @@ impl Device for TapDevice {
 
     fn is_gone(&self) -> bool {
         self.gone.load(Ordering::Relaxed)
+    }
+
+    fn repair(&self, spec: &DeviceSpec) -> io::Result<()> {
+        if !self.open.tap.name().is_ok_and(|name| name == spec.name) {
+            return Ok(());
+        }
+        let index = interface_index(&spec.name)?;
+        if self.index != Some(index) && self.open.link(self.adapter).is_none() {
+            return Ok(());
+        }
+        Settings { alias: Some(&alias(self.adapter)), ..Settings::of_vnic(spec) }.restore(index)
     }
 
     fn keep(&self) {

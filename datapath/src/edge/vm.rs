@@ -15,11 +15,12 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 
 use twinrail_datapath_sys::{
-    Hook, LinkSettings, Tap, attach_classifier, configure_link, interface_index, interfaces, link_facts, link_traffic,
-    redirect_program, remove_link, set_link_alias,
+    Hook, LinkSettings, Tap, attach_classifier, configure_link, has_classifier, interface_index, interfaces,
+    link_facts, link_traffic, redirect_program, remove_link, set_link_alias,
 };
 
 use super::kernel::check_name;
+use super::settings::Settings;
 use super::{Device, DeviceSpec, Devices};
 use crate::error::EdgeError;
 use crate::kernel::{AGENT_END, PRIORITY, lock, silence};
@@ -39,13 +40,17 @@ pub struct VmPort {
 /// Adds a TAP device to each device whose specification has a [`VmPort`].
 pub(crate) struct VmDevices {
     inner: Box<dyn Devices>,
-    /// The TAP devices of an earlier process by alias, until this one knows whether it keeps them.
-    inherited: Mutex<BTreeMap<String, i32>>,
+    inherited: Inherited,
 }
+
+/// The TAP devices of an earlier process or of a deleted lower device, by alias, until they are adopted or removed.
+type Inherited = Arc<Mutex<BTreeMap<String, i32>>>;
 
 struct VmDevice {
     inner: Arc<dyn Device>,
     tap: i32,
+    alias: String,
+    inherited: Inherited,
     kept: AtomicBool,
 }
 
@@ -62,7 +67,7 @@ pub(crate) fn vm_taps() -> BTreeMap<String, i32> {
 
 impl VmDevices {
     pub fn new(inner: Box<dyn Devices>) -> Self {
-        Self { inner, inherited: Mutex::new(vm_taps()) }
+        Self { inner, inherited: Arc::new(Mutex::new(vm_taps())) }
     }
 }
 
@@ -81,7 +86,8 @@ impl Devices for VmDevices {
             inherited.insert(alias(spec, port), tap);
             return Err(failed(error));
         }
-        Ok(Arc::new(VmDevice { inner, tap, kept: false.into() }))
+        let inherited = Arc::clone(&self.inherited);
+        Ok(Arc::new(VmDevice { inner, tap, alias: alias(spec, port), inherited, kept: false.into() }))
     }
 
     fn change(&self, spec: &DeviceSpec) -> Result<(), EdgeError> {
@@ -118,16 +124,27 @@ fn create_tap(spec: &DeviceSpec, port: VmPort) -> io::Result<i32> {
 }
 
 fn wire(tap: i32, spec: &DeviceSpec) -> io::Result<()> {
+    directions(tap, spec)?.into_iter().try_for_each(|(from, to)| redirect(from, to))
+}
+
+fn directions(tap: i32, spec: &DeviceSpec) -> io::Result<[(i32, i32); 2]> {
     let lower = interface_index(&lower(spec).name)?;
-    let redirect =
-        |(from, to)| attach_classifier(from, Hook::Ingress, PRIORITY, "twinrail_vm", redirect_program(to)?.as_fd());
-    [(tap, lower), (lower, tap)].into_iter().try_for_each(redirect)
+    Ok([(tap, lower), (lower, tap)])
+}
+
+fn redirect(from: i32, to: i32) -> io::Result<()> {
+    attach_classifier(from, Hook::Ingress, PRIORITY, "twinrail_vm", redirect_program(to)?.as_fd())
 }
 
 /// The server's end has the guest's MAC with another first byte, as is usual with libvirt.
-fn configure(spec: &DeviceSpec) -> io::Result<()> {
+fn tap_mac(spec: &DeviceSpec) -> [u8; 6] {
     let mut mac = spec.mac.octets();
     mac[0] = if mac[0] == 0xfe { 0xfa } else { 0xfe };
+    mac
+}
+
+fn configure(spec: &DeviceSpec) -> io::Result<()> {
+    let mac = tap_mac(spec);
     silence(&spec.name);
     configure_link(&spec.name, &LinkSettings { mac, mtu: spec.mtu.get().into(), queue: QUEUE, largest_packet: 1 << 16 })
 }
@@ -159,6 +176,19 @@ impl Device for VmDevice {
         self.inner.index()
     }
 
+    fn repair(&self, spec: &DeviceSpec) -> io::Result<()> {
+        for (from, to) in directions(self.tap, spec)? {
+            if !has_classifier(from, Hook::Ingress, PRIORITY) {
+                redirect(from, to)?;
+                tracing::warn!(device = spec.name, "reattached a virtual machine's filter that had been removed");
+            }
+        }
+        let settings = Settings::of_vnic(spec);
+        Settings { mac: Some(tap_mac(spec)), alias: Some(&self.alias), stays_up: false, ..settings }
+            .restore(self.tap)?;
+        self.inner.repair(&lower(spec))
+    }
+
     fn keep(&self) {
         self.kept.store(true, Ordering::Relaxed);
         self.inner.keep();
@@ -167,7 +197,13 @@ impl Device for VmDevice {
 
 impl Drop for VmDevice {
     fn drop(&mut self) {
-        if !*self.kept.get_mut() {
+        if *self.kept.get_mut() {
+            return;
+        }
+        if self.inner.is_gone() {
+            // The guest has the TAP device open, and would not open a new one.
+            lock(&self.inherited).insert(std::mem::take(&mut self.alias), self.tap);
+        } else {
             remove(self.tap);
         }
     }

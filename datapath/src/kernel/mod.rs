@@ -44,7 +44,7 @@ pub(crate) use filters::KernelFilters;
 pub(crate) use flights::{KernelFlight, kernel_flights};
 pub use lease_gate::LeaseGate;
 pub use remnants::remove_remnants;
-pub(crate) use remnants::{AGENT_END, PRIORITY, agent_ends, silence};
+pub(crate) use remnants::{AGENT_END, PRIORITY, agent_ends, is_silent, silence};
 pub(crate) use table::Table;
 
 use crate::auth::Demands;

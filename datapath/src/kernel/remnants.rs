@@ -94,5 +94,13 @@ pub(crate) fn agent_ends() -> BTreeMap<AdapterId, i32> {
 
 /// Keeps this machine's own stack from sending by one of our devices. A kernel without IPv6 sends nothing anyway.
 pub(crate) fn silence(device: &str) {
-    _ = std::fs::write(format!("/proc/sys/net/ipv6/conf/{device}/disable_ipv6"), "1");
+    _ = std::fs::write(disable_ipv6(device), "1");
+}
+
+pub(crate) fn is_silent(device: &str) -> bool {
+    !std::fs::read(disable_ipv6(device)).is_ok_and(|value| value == b"0\n")
+}
+
+fn disable_ipv6(device: &str) -> String {
+    format!("/proc/sys/net/ipv6/conf/{device}/disable_ipv6")
 }

@@ -12,6 +12,7 @@ use twinrail_proto::rail::TUNNEL_PORT;
 use super::attached::Attached;
 use super::bypass::{Bypass, Part};
 use super::{LARGEST_MTU, silence};
+use crate::edge::settings::Settings;
 use crate::error::KernelError;
 use crate::periodic::Periodic;
 
@@ -35,8 +36,10 @@ impl Upkeep {
             let repaired = self.repair_tunnel().map_err(|source| KernelError::Tunnel { name: self.name, source });
             self.bypass.note(Part::Tunnel, repaired);
             if round % FULL_CHECK_EVERY == 0 {
+                // A missing tunnel was noted above. The next check repeats a repair that fails.
+                _ = Settings::internal(LARGEST_MTU).restore(self.tunnel);
                 Attached::repair(&self.attached, self.tunnel);
-                if round == 0 || untracked && !notrack::exists(self.name) {
+                if round == 0 || untracked && !notrack::is_complete(self.name, &[self.own.a, self.own.b]) {
                     untracked = self.untrack();
                 }
             }

@@ -27,6 +27,7 @@ mod kernel_tables;
 mod publisher;
 mod ready;
 mod reaper;
+mod repairs;
 mod steering;
 #[cfg(feature = "testing")]
 mod stepped;
@@ -63,6 +64,7 @@ use from_devices::FromDevices;
 use from_rails::FromRails;
 use kernel_tables::KernelTables;
 use publisher::Publisher;
+use repairs::Repairs;
 use steering::{Steering, Tunnel};
 
 /// A running datapath. Dropping it says goodbye to the directors, and stops and joins the threads. The devices stay if
@@ -73,6 +75,7 @@ pub struct ServerDatapath {
     publisher: Publisher,
     edges: Arc<Epoll>,
     shaper: Shaper,
+    repairs: Repairs,
 }
 
 struct Assembly {
@@ -87,6 +90,7 @@ impl ServerDatapath {
     pub fn start(config: ServerConfig, devices: Box<dyn Devices>, events: Events) -> Result<Self, StartError> {
         let parts = Parts::open(Role::Server, &config.rails, config.recorder.as_deref(), events)?;
         let shaper = Shaper::new(&config.rails, &parts.shared, None);
+        let repairs = Repairs::new().map_err(StartError::wait)?;
         let tempo = Arc::clone(&parts.shared.tempo);
         let edges = Arc::new(Epoll::new().map_err(StartError::wait)?);
         let kernel = parts.shared.kernel.clone().ok().map(KernelTables::new).transpose()?;
@@ -103,7 +107,7 @@ impl ServerDatapath {
         let mut threads = Threads::new(Arc::clone(&publisher.exchange), tempo);
         threads.spawn("from-rails", rails, from_rails)?;
         threads.spawn("from-devices", Arc::clone(&edges), from_devices)?;
-        Ok(Self { threads, publisher, edges, shaper })
+        Ok(Self { threads, publisher, edges, shaper, repairs })
     }
 
     /// Puts a table in force: removes and makes devices in the network namespace of the calling thread, swaps, and waits
@@ -113,6 +117,7 @@ impl ServerDatapath {
         // The classes of an earlier agent stay until there is an assignment.
         let shaper = table.assigned.then_some(&self.shaper);
         for new in self.publisher.publish(table, shaper, &mut problems) {
+            self.repairs.schedule();
             if let Err(source) = watch(&self.edges, new.device.fd(), new.token) {
                 let source = EdgeError::Watch { what: new.name, source };
                 problems.push(Problem::Device { adapter: new.adapter, source });
@@ -120,6 +125,12 @@ impl ServerDatapath {
         }
         shaper.inspect(|it| it.settle());
         PublishReport { problems }
+    }
+
+    /// Restores the settings and filters of the devices, if the kernel has announced a change since the last call. Call
+    /// it periodically, from the thread that publishes.
+    pub fn repair(&self) -> PublishReport {
+        PublishReport { problems: self.repairs.run(self.publisher.exchange.current().adapters()) }
     }
 
     /// In force from the next turn of each thread.

@@ -73,7 +73,7 @@ pub use interface::{
 };
 pub use kexec::load_kernel;
 pub use link::{LinkSettings, configure_link};
-pub use link_events::{LinkEvent, LinkEvents};
+pub use link_events::{LinkEvent, LinkEvents, Notifications};
 pub use link_traffic::{LinkTraffic, link_traffic};
 pub use mapped::MappedWords;
 pub use moved_link::remove_moved_links;
@@ -90,7 +90,10 @@ pub use tcp::{begin_connection, discard_on_close, listen_on_rail, tune_tcp};
 pub use thread::{reset_inherited_settings, set_batching, set_nice, set_realtime};
 pub use timer::TimerFd;
 pub use udp::{Refusal, UdpSocket};
-pub use virtual_link::{LinkFacts, create_pair, create_tunnel, link_facts, remove_link, set_link_alias, set_link_up};
+pub use virtual_link::{
+    LinkFacts, create_pair, create_tunnel, link_facts, remove_link, set_link_alias, set_link_mac, set_link_mtu,
+    set_link_up,
+};
 pub use watchdog::WatchdogDevice;
 
 /// Converts a negative result of a C function into the current `errno`.

@@ -14,17 +14,19 @@ use std::net::IpAddr;
 
 use libc::{
     NETLINK_NETFILTER, NF_INET_LOCAL_OUT, NF_INET_PRE_ROUTING, NF_IP_PRI_RAW, NFNL_MSG_BATCH_BEGIN, NFNL_MSG_BATCH_END,
-    NFNL_SUBSYS_NFTABLES, NFT_CMP_EQ, NFT_META_L4PROTO, NFT_META_NFPROTO, NFT_MSG_DELTABLE, NFT_MSG_GETTABLE,
+    NFNL_SUBSYS_NFTABLES, NFT_CMP_EQ, NFT_META_L4PROTO, NFT_META_NFPROTO, NFT_MSG_DELTABLE, NFT_MSG_GETRULE,
     NFT_MSG_NEWCHAIN, NFT_MSG_NEWRULE, NFT_MSG_NEWTABLE, NFT_PAYLOAD_NETWORK_HEADER, NFT_PAYLOAD_TRANSPORT_HEADER,
-    NFT_REG_1, NLM_F_CREATE, NLM_F_REQUEST, NLMSG_ERROR, c_int,
+    NFT_REG_1, NLM_F_CREATE, NLM_F_REQUEST, c_int,
 };
 
-use crate::netlink::{HEADER, acknowledged, attribute, finish, receive, send};
+use crate::netlink::{HEADER, acknowledged, attribute, dump, finish, receive, send};
+
+const CHAINS: [(&str, c_int); 2] = [("prerouting", NF_INET_PRE_ROUTING), ("output", NF_INET_LOCAL_OUT)];
 
 /// Creates the table for these local addresses, or replaces it atomically.
 pub fn install(table: &str, port: u16, addresses: &[IpAddr]) -> io::Result<()> {
     let mut batch = [NFT_MSG_NEWTABLE, NFT_MSG_DELTABLE, NFT_MSG_NEWTABLE].map(|it| command(it, table, &[])).concat();
-    for (chain, hook) in [("prerouting", NF_INET_PRE_ROUTING), ("output", NF_INET_LOCAL_OUT)] {
+    for (chain, hook) in CHAINS {
         let position = nested(4, &[number(1, hook), number(2, NF_IP_PRI_RAW)]);
         batch.extend(command(NFT_MSG_NEWCHAIN, table, &[text(3, chain), position, text(7, "filter")]));
         for &address in addresses {
@@ -39,9 +41,12 @@ pub fn remove(table: &str) -> io::Result<()> {
     commit(command(NFT_MSG_DELTABLE, table, &[]))
 }
 
-pub fn exists(table: &str) -> bool {
-    let answer = send(NETLINK_NETFILTER, &command(NFT_MSG_GETTABLE, table, &[])).and_then(|fd| receive(&fd));
-    answer.is_ok_and(|it| it.get(4..6) != Some(&(NLMSG_ERROR as u16).to_ne_bytes()))
+/// Whether the table still has as many rules as [`install`] gave it.
+pub fn is_complete(table: &str, addresses: &[IpAddr]) -> bool {
+    let request = command(NFT_MSG_GETRULE, table, &[]);
+    let kind = (NFNL_SUBSYS_NFTABLES << 8 | NFT_MSG_GETRULE) as u16;
+    let mut rules = 0;
+    dump(NETLINK_NETFILTER, kind, &request[HEADER..], |_| rules += 1).is_ok() && rules >= CHAINS.len() * addresses.len()
 }
 
 fn rule(port: u16, address: IpAddr, is_destination: bool) -> Vec<u8> {

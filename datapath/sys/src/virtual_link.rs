@@ -8,7 +8,7 @@ use libc::{
 };
 
 use crate::link::{LINK, about_link};
-use crate::netlink::{HEADER, acknowledged, ask, attribute, change, find_attribute, finish};
+use crate::netlink::{HEADER, acknowledged, ask, attribute, change, field, find_attribute, finish};
 
 /// `linux/veth.h` and `linux/if_link.h`.
 const VETH_INFO_PEER: u16 = 1;
@@ -20,6 +20,8 @@ const IFLA_VXLAN_COLLECT_METADATA: u16 = 25;
 /// How a device is.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LinkFacts {
+    pub name: String,
+    pub is_up: bool,
     pub mac: [u8; 6],
     pub mtu: u32,
     /// The number of the other end of a veth pair; 0: it is not one.
@@ -55,8 +57,20 @@ pub fn set_link_up(index: i32) -> io::Result<()> {
 }
 
 pub fn set_link_alias(index: i32, alias: &str) -> io::Result<()> {
+    set_attribute(index, IFLA_IFALIAS, alias.as_bytes())
+}
+
+pub fn set_link_mac(index: i32, mac: [u8; 6]) -> io::Result<()> {
+    set_attribute(index, IFLA_ADDRESS, &mac)
+}
+
+pub fn set_link_mtu(index: i32, mtu: u32) -> io::Result<()> {
+    set_attribute(index, IFLA_MTU, &mtu.to_ne_bytes())
+}
+
+fn set_attribute(index: i32, kind: u16, value: &[u8]) -> io::Result<()> {
     let mut message = about_link(index, false);
-    attribute(&mut message, IFLA_IFALIAS, alias.as_bytes());
+    attribute(&mut message, kind, value);
     change(message, RTM_NEWLINK, 0)
 }
 
@@ -75,12 +89,15 @@ pub fn link_facts(index: i32) -> io::Result<LinkFacts> {
     let find = |kind| find_attribute(answer.get(HEADER + LINK..).unwrap_or_default(), kind).unwrap_or_default();
     let number = |kind| find(kind).first_chunk().copied().map_or(0, u32::from_ne_bytes);
     let mac = find(IFLA_ADDRESS).first_chunk().copied().unwrap_or_default();
-    let alias = String::from_utf8_lossy(find(IFLA_IFALIAS)).trim_end_matches('\0').to_owned();
+    let text = |kind| String::from_utf8_lossy(find(kind)).trim_end_matches('\0').to_owned();
     Ok(LinkFacts {
+        name: text(IFLA_IFNAME),
+        // The flags of `struct ifinfomsg`.
+        is_up: i32::from_ne_bytes(field(&answer, HEADER + 8)) & libc::IFF_UP != 0,
         mac,
         mtu: number(IFLA_MTU),
         other_end: number(IFLA_LINK) as i32,
-        alias,
+        alias: text(IFLA_IFALIAS),
         carrier_ups: number(libc::IFLA_CARRIER_UP_COUNT),
     })
 }

@@ -75,7 +75,7 @@ struct Runner {
     learnt: Learnt,
     /// The vNICs of the last table, each with the reason why its device could not be created.
     reported: BTreeMap<AdapterId, Option<Problem>>,
-    /// The vNICs whose devices were set down or given another MAC.
+    /// The vNICs whose devices were set down, were given another MAC, or cannot be repaired.
     disabled: BTreeMap<AdapterId, Problem>,
     /// The network devices that are not vNICs.
     own_devices: Vec<String>,
@@ -200,6 +200,7 @@ async fn run_until_told(
                 refresh.reset_after(runner.timing.refresh_interval());
                 runner.change_consents(|consents| consents.tick(clock::now()));
                 runner.disabled = nics::disabled(&runner.devices);
+                runner.disabled.extend(nics::failed(runner.datapath.repair()));
                 runner.look_at_datapaths();
                 // What had the name of a device may be gone.
                 if runner.reported.values().any(Option::is_some) || nics::lacks_tap(&runner.devices) {
