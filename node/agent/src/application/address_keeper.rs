@@ -2,16 +2,12 @@
 //!
 //! It has a task of its own, because the supervisor may wait minutes for a disk or a service.
 
-use std::os::fd::OwnedFd;
 use std::time::Duration;
 
-use rustix::io::Errno;
-use rustix::net::netlink::SocketAddrNetlink;
-use rustix::net::{AddressFamily, SocketFlags, SocketType, bind, socket_with};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use twinrail_common::status::reason::problem;
-use twinrail_datapath::interface_index;
+use twinrail_datapath::{Notifications, interface_index};
 use twinrail_proto::grpc::v1::{Problem, Reason};
 
 use super::addresses;
@@ -49,12 +45,16 @@ impl AddressKeeper {
 
 /// Reading the configuration takes several processes, so it is read only after the kernel has announced a change.
 async fn keep(nics: Vec<(Nic, i32)>, reported: watch::Sender<Option<Problem>>) {
-    let notifications = subscribe().ok();
+    let notifications = Notifications::subscribe(&GROUPS).ok();
     let mut is_due = true;
     loop {
         tokio::time::sleep(LOOK_EVERY).await;
-        is_due |= notifications.as_ref().is_none_or(drain);
+        is_due |= notifications.as_ref().is_none_or(Notifications::drain);
         let mut failure = addresses::restrict_arp("all").err();
+        // The kernel announces no change of these settings.
+        for (nic, _) in nics.iter().filter(|(nic, index)| is_present(nic, *index)) {
+            _ = addresses::restrict_arp(nic.device.as_str());
+        }
         if is_due {
             for (nic, index) in &nics {
                 failure = failure.or(restore(nic, *index).await.err());
@@ -68,8 +68,7 @@ async fn keep(nics: Vec<(Nic, i32)>, reported: watch::Sender<Option<Problem>>) {
 /// A device that has moved to a container is left alone, and one that was recreated is the supervisor's work.
 async fn restore(nic: &Nic, index: i32) -> Result<(), String> {
     let device = &nic.device;
-    let is_present = || interface_index(device.as_str()).is_ok_and(|present| present == index);
-    if !is_present() {
+    if !is_present(nic, index) {
         return Ok(());
     }
     match addresses::restore(nic).await {
@@ -77,20 +76,11 @@ async fn restore(nic: &Nic, index: i32) -> Result<(), String> {
             tracing::warn!(%device, "restored what was removed from a vNIC: {}", restored.join(", "));
             Ok(())
         }
-        Err(cause) if is_present() => Err(format!("cannot restore the addresses of {device}: {cause}")),
+        Err(cause) if is_present(nic, index) => Err(format!("cannot restore the addresses of {device}: {cause}")),
         _ => Ok(()),
     }
 }
 
-fn subscribe() -> Result<OwnedFd, Errno> {
-    let socket =
-        socket_with(AddressFamily::NETLINK, SocketType::RAW, SocketFlags::CLOEXEC | SocketFlags::NONBLOCK, None)?;
-    bind(&socket, &SocketAddrNetlink::new(0, GROUPS.iter().map(|group| 1_u32 << (group - 1)).sum()))?;
-    Ok(socket)
-}
-
-/// Returns whether there were notifications. ENOBUFS means that some were lost.
-fn drain(socket: &OwnedFd) -> bool {
-    let reads = std::iter::repeat_with(|| rustix::io::read(socket, &mut [0_u8; 1]));
-    reads.take_while(|read| matches!(read, Ok(_) | Err(Errno::NOBUFS))).count() > 0
+fn is_present(nic: &Nic, index: i32) -> bool {
+    interface_index(nic.device.as_str()).is_ok_and(|present| present == index)
 }
