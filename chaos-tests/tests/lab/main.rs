@@ -30,6 +30,7 @@ mod ipv6_rails;
 mod iscsi_test_cu;
 mod kernel_bugs;
 mod kernel_datapath;
+mod kernel_objects;
 mod lab_itself;
 mod late_writes;
 mod lio;

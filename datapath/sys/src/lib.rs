@@ -85,7 +85,7 @@ pub use route::device_towards;
 pub use scsi_generic::{ScsiCompletion, ScsiGeneric};
 pub use shared_memory::SharedMemory;
 pub use socket::{mark_control, mark_control_stream, set_priority, unlimit_send_buffer};
-pub use tap::{Tap, create_infiniband_tun};
+pub use tap::{Tap, create_infiniband_tun, open_tap};
 pub use tcp::{begin_connection, discard_on_close, listen_on_rail, tune_tcp};
 pub use thread::{reset_inherited_settings, set_batching, set_nice, set_realtime};
 pub use timer::TimerFd;

@@ -25,7 +25,7 @@ impl Tap {
     /// Makes the device; fails when any device has this name. `InvalidInput`: the name is empty or longer than 15
     /// bytes.
     pub fn create(name: &str) -> io::Result<Self> {
-        let tap = Self { file: create_device(name, libc::IFF_TAP | libc::IFF_VNET_HDR)? };
+        let tap = Self { file: open_device(name, libc::IFF_TAP | libc::IFF_VNET_HDR | libc::IFF_TUN_EXCL)? };
         tap.set_header()?;
         tap.set_offloads()?;
         Ok(tap)
@@ -78,13 +78,18 @@ impl Tap {
 /// Creates a TUN device with InfiniBand's link type, which stands in for IPoIB in tests. The file reads and writes IP
 /// packets, and does not block.
 pub fn create_infiniband_tun(name: &str) -> io::Result<File> {
-    let file = create_device(name, libc::IFF_TUN)?;
+    let file = open_device(name, libc::IFF_TUN | libc::IFF_TUN_EXCL)?;
     // SAFETY: TUNSETLINK takes its value in place of a pointer.
     check(unsafe { libc::ioctl(file.as_raw_fd(), libc::TUNSETLINK, libc::c_ulong::from(libc::ARPHRD_INFINIBAND)) })?;
     Ok(file)
 }
 
-fn create_device(name: &str, flags: c_int) -> io::Result<File> {
+/// Opens a persistent TAP device as QEMU does, for tests. Frames have an offload header, and the file does not block.
+pub fn open_tap(name: &str) -> io::Result<File> {
+    open_device(name, libc::IFF_TAP | libc::IFF_VNET_HDR)
+}
+
+fn open_device(name: &str, flags: c_int) -> io::Result<File> {
     let file = OpenOptions::new()
         .read(true)
         .write(true)
@@ -93,7 +98,7 @@ fn create_device(name: &str, flags: c_int) -> io::Result<File> {
     let Some(mut request) = request_for(name.as_bytes()).filter(|_| !name.is_empty()) else {
         return Err(io::Error::new(io::ErrorKind::InvalidInput, "a device name must have 1 to 15 bytes"));
     };
-    request.ifr_ifru.ifru_flags = (flags | libc::IFF_NO_PI | libc::IFF_TUN_EXCL) as i16;
+    request.ifr_ifru.ifru_flags = (flags | libc::IFF_NO_PI) as i16;
     // SAFETY: TUNSETIFF reads and writes an ifreq, and `request` is one.
     check(unsafe { libc::ioctl(file.as_raw_fd(), libc::TUNSETIFF, &raw mut request) })?;
     Ok(file)
