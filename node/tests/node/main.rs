@@ -4,5 +4,6 @@ mod cli;
 mod config;
 mod join;
 mod libvirt;
+mod ocf;
 mod reference;
 mod store;
