@@ -121,7 +121,8 @@ fn unlock_mount_points(id: &LabId) -> Result<()> {
     let machines = fs::read_dir(id.run_dir()).into_iter().flatten().flatten();
     let directories = machines.flat_map(|machine| ["mnt", "root/mnt"].map(|name| machine.path().join(name)));
     for directory in directories.filter(|directory| directory.is_dir()) {
-        shell::run(Command::new("chattr").args(["-R", "-i"]).arg(directory))?;
+        // `chattr -R` fails on the link to a raw disk.
+        shell::run(Command::new("find").arg(directory).args(["-type", "d", "-exec", "chattr", "-i", "{}", "+"]))?;
     }
     Ok(())
 }
