@@ -66,7 +66,7 @@ test-all:
 	@chaos-tests/scripts/test quick lint rest
 
 test-long: deps
-	@$(DEPS) deb containers postgresql diskless
+	@$(DEPS) deb containers postgresql pacemaker diskless
 	@STEPS='$(STEPS)' chaos-tests/scripts/test-long
 
 test-share: deps
@@ -77,7 +77,7 @@ list-share:
 	@SHARE='$(SHARE)' COMMIT='$(COMMIT)' chaos-tests/scripts/test-share --list
 
 test-guest:
-	@$(DEPS) build lab test guest
+	@$(DEPS) build lab test guest postgresql pacemaker
 	@chaos-tests/scripts/test-guest $(TRIAL)
 
 deps: grpcurl

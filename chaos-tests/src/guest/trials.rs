@@ -33,7 +33,7 @@ const fn trial(program: &'static str, tests: &'static str, verbs: &'static str, 
 
 /// The kernel datapath on Debian's own kernel, also in ESP. The RDMA rail itself between two devices; a whole cluster
 /// on such rails, and on one of them beside one of UDP; a disk under load through takeovers; vHBAs at LIO.
-const TRIALS: [Trial; 20] = [
+const TRIALS: [Trial; 21] = [
     trial("datapath", "forwarding::both_datapaths::", "", 600),
     trial("datapath", "forwarding::kernel::", "", 1500),
     trial("datapath", "forwarding::mtu::", "", 900),
@@ -51,6 +51,7 @@ const TRIALS: [Trial; 20] = [
     trial("twinrail_agent", "vhba::tests::last_process::", "", 300),
     trial("lab", "permits::the_watchdog", "", 900),
     trial("lab", "vhba_overlap::", "", 900),
+    trial("lab", "pacemaker::", "", 3000),
     trial("lab", "scsi_disks::", "", 3000),
     trial("lab", "fibre_channel::", "", 3600),
     trial("lab", "lio::", "", 1800),
@@ -66,7 +67,8 @@ pub struct TrialOptions {
     #[arg(long)]
     rails: Option<String>,
     /// Tests to run: forwarding, esp, verbs, rdma, rdma_cluster, rdma_disks, qos, vhba_check, fibre_channel, lio,
-    /// scsi_disks, vhba, vhba_overlap, permits, or a subset such as verbs::delivery. iscsi_test_cu runs only if named.
+    /// scsi_disks, vhba, vhba_overlap, permits, pacemaker, or a subset such as verbs::delivery. iscsi_test_cu runs only
+    /// if named.
     only: Vec<String>,
 }
 

@@ -45,6 +45,7 @@ mod npiv_limits;
 mod one_timing;
 mod other_stores;
 mod outside_faults;
+mod pacemaker;
 mod permits;
 mod planned_moves;
 mod power_cuts;

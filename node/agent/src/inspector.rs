@@ -74,6 +74,10 @@ impl Inspector {
         findings.extend(unreported.into_iter().map(|it| finding(it, Reason::DiskUseUnknown, unknown.to_owned())));
         let uses = self.probe(&disks).await;
         for (disk, uses) in disks.iter().zip(&uses) {
+            // The service may use a raw disk in any way. The check after its stop finds what remains.
+            if before_stop && disk.device.as_deref().is_some_and(|device| self.applications.is_raw_disk(device)) {
+                continue;
+            }
             let ends =
                 |it: &Use| before_stop && matches!(it, Use::Mounted(path) if self.applications.is_own_mount(path));
             findings.extend(uses.iter().filter(|it| !ends(it)).map(|it| disk.used_by(it)));

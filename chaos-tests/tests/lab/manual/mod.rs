@@ -1,7 +1,7 @@
 //! Runs the commands in the manual. A shell block that begins with `# On d1, d2` runs on those machines of the lab.
 
 mod container;
-mod example;
+pub mod example;
 mod packages;
 mod postgresql;
 
@@ -17,7 +17,7 @@ use twinrail_proto::domain::DirectorRole;
 
 use crate::harness::in_lab;
 
-const SOURCE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
+pub const SOURCE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
 /// Ends a block that waits forever, such as a loop that polls for a director that did not start.
 const BLOCK_TIMEOUT: &str = "180s";
 
@@ -78,7 +78,7 @@ fn check_api_clients(is_selected: fn(&str) -> bool, lint: &str, expected: &[&str
     })
 }
 
-fn array_for(lab: &Lab, page: &str, mebibytes: u64) -> Result<Array> {
+pub fn array_for(lab: &Lab, page: &str, mebibytes: u64) -> Result<Array> {
     let initiator = page.split('`').find(|it| it.starts_with("naa.")).context("the page names no initiator")?;
     let mut array = Array::start(lab, None)?;
     array.add_target(TARGET, &[(1, mebibytes << 20)])?;

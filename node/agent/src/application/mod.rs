@@ -32,6 +32,7 @@ mod performer;
 mod permits;
 mod plan;
 mod probes;
+mod raw_disk;
 mod report;
 mod root_disk;
 mod service;
@@ -333,6 +334,11 @@ impl Shared {
     pub fn is_own_mount(&self, path: &Path) -> bool {
         let directory = self.mount_dir.canonicalize().ok();
         path.ancestors().nth(2).is_some_and(|it| Some(it) == directory.as_deref())
+    }
+
+    /// Whether a profile has the block device, or a partition of it, as a raw mount.
+    pub fn is_raw_disk(&self, device: &Path) -> bool {
+        mount_point::has_link(&self.mount_dir, device)
     }
 
     /// Replaces the problems of one source, and logs the new ones. A source is a profile, or begins with a dot.

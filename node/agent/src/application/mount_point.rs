@@ -3,7 +3,7 @@
 //! The directory stays on the server's own disk, with mode 000 and the immutable attribute. Root can still enter it,
 //! but cannot write to it. A missing directory would not do, because programs create their data directories.
 
-use std::fs::{File, Permissions};
+use std::fs::{DirEntry, File, Permissions};
 use std::io;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
@@ -11,7 +11,7 @@ use std::path::Path;
 use rustix::fs::{IFlags, ioctl_getflags, ioctl_setflags};
 use twinrail_proto::domain::Name;
 
-use crate::vhba::is_mount_point;
+use crate::vhba::{is_mount_point, stack};
 
 /// Creates the directory if necessary, and locks it unless a file system is mounted on it.
 pub fn prepare(path: &Path) -> io::Result<()> {
@@ -45,13 +45,25 @@ pub fn remove(path: &Path) {
 /// Removes the links to raw disks that other profiles than these have left. After a reboot, their targets may be other
 /// disks.
 pub fn remove_stale_links(mount_dir: &Path, profiles: &[Name]) {
-    let entries = |directory: &Path| std::fs::read_dir(directory).into_iter().flatten().flatten();
     for directory in entries(mount_dir).filter(|entry| profiles.iter().all(|name| entry.file_name() != name.as_str())) {
         let paths = entries(&directory.path()).map(|entry| entry.path());
         for link in paths.filter(|path| path.read_link().is_ok_and(|target| target.starts_with("/dev"))) {
             _ = std::fs::remove_file(link);
         }
     }
+}
+
+/// Whether a profile has a link to the block device, or to one of its partitions.
+pub fn has_link(mount_dir: &Path, device: &Path) -> bool {
+    let members = stack(device).unwrap_or_default();
+    let paths = entries(mount_dir).flat_map(|directory| entries(&directory.path()));
+    // The type comes from the directory. A mount point is not touched, because its file system may hang.
+    let links = paths.filter(|entry| entry.file_type().is_ok_and(|kind| kind.is_symlink()));
+    links.flat_map(|link| link.path().read_link()).any(|target| members.iter().any(|member| member.node() == target))
+}
+
+fn entries(directory: &Path) -> impl Iterator<Item = DirEntry> + use<> {
+    std::fs::read_dir(directory).into_iter().flatten().flatten()
 }
 
 fn lock(directory: &File) -> io::Result<()> {

@@ -16,9 +16,9 @@ use super::command::{QUERY_TIMEOUT, tool};
 use super::contents::{self, FileSystem};
 use super::kernel_log::KernelLog;
 use super::plan::{Disk, Node};
-use super::{mount_point, root_disk};
+use super::{mount_point, raw_disk, root_disk};
 use crate::vhba::FLUSH_WITHOUT_DIRECTOR;
-use crate::vhba::{is_mount_point, mount_options};
+use crate::vhba::{disk_sequence, is_mount_point, mount_options};
 
 /// Replaying a journal or writing out a large cache takes minutes.
 const TIMEOUT: Duration = Duration::from_secs(600);
@@ -43,6 +43,9 @@ pub struct Mounted {
     /// See [`Node::fingerprint`].
     #[serde(default)]
     pub fingerprint: String,
+    /// The [`disk_sequence`] of `node`.
+    #[serde(default)]
+    pub sequence: Option<u64>,
 }
 
 impl Mounted {
@@ -55,6 +58,7 @@ impl Mounted {
             kind: String::new(),
             cluster_name: String::new(),
             fingerprint: node.fingerprint.clone(),
+            sequence: disk_sequence(&node.path),
         };
         let disk = &mounted.disk;
         let device = mounted.device();
@@ -157,6 +161,12 @@ impl Mounted {
 
     /// Writes out the file system and unmounts it. `umount` alone would not report a write error.
     pub async fn unmount(&self) -> Result<(), Problem> {
+        if self.disk.is_raw && self.fault().await.is_none() {
+            raw_disk::await_idle(&self.device(), BUSY_FOR).await.map_err(|uses| {
+                let text = format!("cannot release {}: after the service's stop, it is {uses}", self.path.display());
+                problem(Reason::UnmountFailed, text)
+            })?;
+        }
         if self.is_link() {
             self.drop_mount().await;
             return Ok(());
@@ -183,6 +193,9 @@ impl Mounted {
 
     /// Unmounts the file system even if it is in use, or its disk is gone.
     pub async fn drop_mount(&self) {
+        if self.disk.is_raw && !raw_disk::is_replaced(&self.node, self.sequence) {
+            raw_disk::dismantle(&self.device(), TIMEOUT).await;
+        }
         if self.is_link() {
             return root_disk::unlink(&self.path);
         }

@@ -55,7 +55,7 @@ use keeper::Keeper;
 use memory::Remembered;
 pub use memory::{LunMemory, LunMemoryError};
 pub use procfs::{is_mount_point, mount_options, users_of};
-pub use stack::backing_file;
+pub use stack::{backing_file, disk_sequence, remaining_stack, stack};
 
 /// How long a vHBA that is being removed waits for its home to accept the kernel's last writes.
 const LAST_WRITES: Duration = Duration::from_secs(2);

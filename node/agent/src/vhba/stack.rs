@@ -16,7 +16,7 @@ pub struct Member {
     /// `MAJOR:MINOR`
     pub number: String,
     /// The device mapper's name for it.
-    mapped: Option<String>,
+    pub mapped: Option<String>,
     /// How to name it to the operator, if it is stacked on another member. None: the disk or a partition.
     pub stacked: Option<String>,
 }
@@ -44,6 +44,25 @@ pub fn stack(device: &Path) -> io::Result<Vec<Member>> {
     let mut members = Vec::new();
     add(&directory.file_name().unwrap_or_default().to_string_lossy(), false, &mut members);
     Ok(members)
+}
+
+/// Like [`stack`], but it also finds the devices that still hold a SCSI disk which the kernel has removed.
+pub fn remaining_stack(device: &Path) -> Vec<Member> {
+    stack(device).unwrap_or_else(|_| {
+        let directory = Path::new(BLOCK_DEVICES);
+        let holds = |upper: &String| entries(&directory.join(upper).join("slaves")).any(|name| device.ends_with(name));
+        let mut members = Vec::new();
+        for upper in entries(directory).filter(holds) {
+            add(&upper, true, &mut members);
+        }
+        members
+    })
+}
+
+/// The kernel's number for a whole disk. Unlike the disk's name, it is not reused. None: the disk is gone, or the kernel
+/// is older than 5.15.
+pub fn disk_sequence(device: &Path) -> Option<u64> {
+    attribute(device.file_name()?.to_str()?, "diskseq")?.parse().ok()
 }
 
 /// A device number as sysfs and procfs print it.
