@@ -84,7 +84,7 @@ impl Database {
 
     /// Returns whether the command succeeded. During a fault it need not.
     fn run_logged(&self, line: &str) -> Result<bool> {
-        let output = self.world.cli()?.run(&format!("{line} --timeout 3s"));
+        let output = self.world.cli().and_then(|cli| cli.run(&format!("{line} --timeout 3s")));
         let succeeded = output.is_ok();
         self.note(&format!("{line}\n{}", output.unwrap_or_else(|error| format!("{error:#}"))))?;
         Ok(succeeded)

@@ -14,12 +14,13 @@ use twinrail_lab::scenario::eventually;
 use twinrail_lab::storage::TARGET;
 
 use super::outages::{ARRAY_FREEZE, TARGET_DELETED};
+use super::site::SITE_POWER_CUT;
 use super::{Fault, Interruption, Struck};
 use crate::nemesis::schedule::Step;
 use crate::nemesis::world::{OBEYS_WITHIN, World};
 
 /// The schedule of a seed depends on this order.
-pub const ALL: [Fault; 10] = [
+pub const ALL: [Fault; 11] = [
     SERVER_POWER_CUT,
     SERVER_CUT_OFF,
     SERVER_HANG,
@@ -30,6 +31,7 @@ pub const ALL: [Fault; 10] = [
     ARRAY_FREEZE,
     TARGET_DELETED,
     VOLUME_SWAPPED,
+    SITE_POWER_CUT,
 ];
 
 /// Added to the random duration of a generated step. A spare gets 35 s after the server counts as lost.

@@ -14,6 +14,7 @@ mod partitions;
 pub(super) mod paths;
 mod processes;
 pub(super) mod servers;
+pub(super) mod site;
 mod stores;
 
 use std::fmt;

@@ -4,6 +4,7 @@ use super::ALL;
 use crate::nemesis::database::{Commit, DatabaseSeen, Instance, Table};
 use crate::nemesis::evidence::{Evidence, Round};
 use crate::nemesis::faults::database::SERVER_CUT_OFF;
+use crate::nemesis::faults::site::SITE_POWER_CUT;
 use crate::nemesis::faults::{Interruption, Struck};
 use crate::nemesis::invariants::{Invariant, Verdict, honest_status};
 use crate::nemesis::schedule;
@@ -77,6 +78,17 @@ fn a_late_or_missing_recovery_is_a_violation() {
         seen.rounds[0].missing = "commits keep failing".to_owned();
     };
     assert_eq!(broken_by(never), ["answers-again"]);
+}
+
+#[test]
+fn a_site_has_90_seconds_to_recover() {
+    for (seconds, verdict) in [(90, Verdict::Held), (91, Verdict::Broken)] {
+        let mut seen = takeover();
+        let round = &mut seen.rounds[0];
+        round.step.fault = SITE_POWER_CUT;
+        round.served = Some(round.healed + seconds * SECOND);
+        assert_eq!((super::answers_again::INVARIANT.judge)(&seen).verdict(), verdict);
+    }
 }
 
 #[test]
