@@ -15,6 +15,7 @@ mod containers;
 mod copied_server;
 mod cut_off_director;
 mod damaged_store;
+mod dependencies;
 mod diagnosis;
 mod diskless;
 mod esp;

@@ -74,13 +74,19 @@ fn define_application(lab: &mut Lab) -> Result<()> {
     fs::write(&script, include_str!("service.sh").replace("PROGRAMS", PROGRAMS))?;
     fs::set_permissions(&script, PermissionsExt::from_mode(0o755))?;
     let is_ready = format!("{PROGRAMS}/pg_isready");
-    lab.layout.server_extra.extend(toml::toml! {
-        [[applications]]
+    let application = toml::toml! {
         name = "postgresql"
         script = script
         user = "postgres"
         timeout_s = 30
-        check = { command = [is_ready, "-U", "postgres", "-h", "{address}"] }
-    });
+        check = { command = [is_ready, "-U", "postgres", "-h", "{address}"], starting_status = 1 }
+    };
+    add_application(lab, application)
+}
+
+/// Defines an application on all servers. Call it before they start.
+pub fn add_application(lab: &mut Lab, application: toml::Table) -> Result<()> {
+    let applications = lab.layout.server_extra.entry("applications").or_insert(toml::Value::Array(Vec::new()));
+    applications.as_array_mut().context("`applications` is not an array")?.push(application.into());
     Ok(())
 }
