@@ -6,8 +6,8 @@
 //!                              └─────────── Outcome ────────────┘
 //! ```
 //!
-//! The supervisor is level-triggered. It works in rounds, and a round ends with [`Action::Rest`]. Each call goes through
-//! this table from the top, and the first row that applies gives the action:
+//! The supervisor is level-triggered. It works in rounds, and a round ends with [`Action::Rest`]. Each call goes
+//! through this table from the top, and the first row that applies gives the action:
 //!
 //! | finding | action |
 //! |---|---|

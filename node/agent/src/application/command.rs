@@ -65,7 +65,9 @@ pub async fn run(
         let status = tokio::select! {
             biased;
             status = child.wait() => status?,
-            limit = timeout => return Ok(Some((Ending::TimedOut, format!("did not finish within {} s", limit.as_secs())))),
+            limit = timeout => {
+                return Ok(Some((Ending::TimedOut, format!("did not finish within {} s", limit.as_secs()))));
+            }
             never = logs::keep_trimming(&output) => match never {},
         };
         unfinished.0 = None;

@@ -38,8 +38,8 @@ pub async fn raw_disk(device: &Path, label: &str, has_unique_name: bool) -> Resu
     let uuid = run(&mut blkid).await.unwrap_or_default();
     if uuid.is_empty() && !has_unique_name {
         let text = format!(
-            "{label} has no UUID, and the array gives it no worldwide name, so a second writer could not be recognised. \
-             Initialise it on the server, for example with pvcreate"
+            "{label} has no UUID, and the array gives it no worldwide name, so a second writer could not be \
+             recognised. Initialise it on the server, for example with pvcreate"
         );
         return Err(problem(Reason::NoFileSystem, text));
     }

@@ -1,5 +1,5 @@
-//! One profile's task. It observes the host, and performs the actions of [`twinrail_failover::application`], which makes
-//! all decisions.
+//! One profile's task. It observes the host, and performs the actions of [`twinrail_failover::application`], which
+//! makes all decisions.
 
 use std::path::PathBuf;
 use std::sync::Arc;

@@ -1,7 +1,7 @@
 //! What a service has built on a raw disk, such as logical volumes and their file systems.
 //!
-//! The service removes these itself when it stops. It cannot do so once the disk fails all I/O, and its next start would
-//! then take the dead devices for working ones.
+//! The service removes these itself when it stops. It cannot do so once the disk fails all I/O, and its next start
+//! would then take the dead devices for working ones.
 
 use std::path::Path;
 use std::time::Duration;
@@ -38,8 +38,8 @@ pub fn is_replaced(node: &Path, sequence: Option<u64>) -> bool {
     sequence.is_none() || disk_sequence(node).is_some_and(|current| Some(current) != sequence)
 }
 
-/// Unmounts the file systems on the device, and removes the device-mapper devices above it. One that is still open fails
-/// all I/O from now on, and disappears when it is closed. `timeout` applies to each command.
+/// Unmounts the file systems on the device, and removes the device-mapper devices above it. One that is still open
+/// fails all I/O from now on, and disappears when it is closed. `timeout` applies to each command.
 pub async fn dismantle(device: &Path, timeout: Duration) {
     for member in remaining_stack(device) {
         let path = member.stacked.clone().map_or(member.node(), Into::into);

@@ -59,8 +59,8 @@ pub fn remaining_stack(device: &Path) -> Vec<Member> {
     })
 }
 
-/// The kernel's number for a whole disk. Unlike the disk's name, it is not reused. None: the disk is gone, or the kernel
-/// is older than 5.15.
+/// The kernel's number for a whole disk. Unlike the disk's name, it is not reused. None: the disk is gone, or the
+/// kernel is older than 5.15.
 pub fn disk_sequence(device: &Path) -> Option<u64> {
     attribute(device.file_name()?.to_str()?, "diskseq")?.parse().ok()
 }

@@ -107,7 +107,7 @@ pub(crate) async fn recover(core: &Core, due: &Recoveries) {
             tracing::warn!(%profile, %spare, failure = failure.text, "application failed; moving it to a spare");
         }
         (Ok(Ok(_)), Operation::AdvanceMove { profile, step: MoveStep::Revert { to, failure, .. }, .. }) => {
-            tracing::warn!(%profile, %to, failure = failure.text, "application failed on its spare too; moving it back");
+            tracing::warn!(%profile, %to, failure = failure.text, "application failed on its spare; moving it back");
         }
         (Ok(Err(error)), _) => tracing::info!(%error, "a decision about a failed application was rejected"),
         _ => {}

@@ -266,7 +266,8 @@ pub fn applications() -> impl Strategy<Value = ClusterFile> {
             let address = Some([format!("10.0.0.{host}/24").parse().unwrap()].into());
             let vnic = Some([("eth0".parse().unwrap(), Vnic { mac, address, device_name, ..Default::default() })].into());
             // Later profiles, so that the order of the file is the wrong one.
-            let after = (number + 1..count).take(profile.after.len()).flat_map(|later| format!("p{later}").parse()).collect();
+            let later = (number + 1..count).take(profile.after.len());
+            let after = later.flat_map(|number| format!("p{number}").parse()).collect();
             let profile = Profile { template: "t".parse().ok(), vnic, mount: BTreeMap::new(), after, ..profile };
             file.profile.insert(format!("p{number}").parse().unwrap(), profile);
         }
