@@ -82,7 +82,7 @@ fn a_failed_service_is_restarted_and_then_moved() -> Result<()> {
 
         std::fs::write(lab.run_dir().join("s1/fail-start"), "")?;
         signal(lab, "s1", "KILL")?;
-        reports(cli, "given up after 2 restarts")?;
+        reports(cli, "reached its limit of 2 restarts")?;
         reports(cli, "REASON_NO_SPARE")?;
         cli.run_all(["profile update shop --maintenance", "server update s2 --spare"])?;
         is_uncovered(cli, "REASON_MAINTENANCE")?;

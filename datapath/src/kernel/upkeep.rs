@@ -41,6 +41,9 @@ impl Upkeep {
                 Attached::repair(&self.attached, self.tunnel);
                 if round == 0 || untracked && !notrack::is_complete(self.name, &[self.own.a, self.own.b]) {
                     untracked = self.untrack();
+                    if untracked && round != 0 {
+                        tracing::warn!(table = self.name, "an nftables table was changed, and has been restored");
+                    }
                 }
             }
         })

@@ -91,6 +91,8 @@ fn an_invalid_group_runs_no_agent() {
         ("primitive b Fake target-role=Started", "is not a parameter"),
         ("primitive b Fake text=$UNSET", "UNSET"),
         ("primitive b Fake text='", "not a valid group"),
+        ("primitive a Fake", "two resources have the name a"),
+        ("primitive b Fake\r", "Windows line endings"),
         ("primitiv b Fake", "not a valid group"),
     ] {
         let run = run(&format!("primitive a Fake\n{line}\nprimitive c Fake\n"), "start");

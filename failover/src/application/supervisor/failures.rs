@@ -160,7 +160,7 @@ impl Failures {
         };
         Some(problem(
             reason::RECOVERY_EXHAUSTED,
-            format!("Twinrail has given up after {attempts} {what}{plural}; {next}"),
+            format!("Twinrail has reached its limit of {attempts} {what}{plural}; {next}"),
         ))
     }
 

@@ -143,7 +143,7 @@ mod tests {
             ("unit = 'a'\ncheck.command = []", "absolute"),
             ("unit = 'a'\ncheck = { port = 80, starting_status = 503 }", "needs `url` or `command`"),
             ("unit = 'a'\ncheck = { url = 'http://a', starting_status = 200 }", "400 to 599"),
-            ("unit = 'a'\ncheck = { command = ['/a'], starting_status = 0 }", "1 to 255"),
+            ("unit = 'a'\ncheck = { command = ['/a'], starting_status = 127 }", "1 to 125"),
         ] {
             assert!(parsed(keys).problem().is_some_and(|it| it.contains(words)), "{keys}");
         }

@@ -60,7 +60,7 @@ impl CheckConfig {
         let problem = match self.starting_status {
             Some(_) if self.port.is_some() => "needs `url` or `command`",
             Some(status) if self.url.is_some() && !(400..600).contains(&status) => "must be 400 to 599 for a URL",
-            Some(status) if self.command.is_some() && !(1..=255).contains(&status) => "must be 1 to 255 for a command",
+            Some(status) if self.command.is_some() && !(1..=125).contains(&status) => "must be 1 to 125 for a command",
             _ => return Ok(()),
         };
         Err(format!("`check.starting_status` {problem}"))

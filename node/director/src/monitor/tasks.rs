@@ -38,7 +38,8 @@ pub async fn follow_tasks(core: SharedCore) {
         for (id, progress) in cluster.task_progress(|id| now.since(since(id))).await {
             match progress {
                 Progress::Unfinished(_, cause) => {
-                    let on_target = cause.filter(|cause| cause.reason() != Reason::WaitingForGrace);
+                    let has_own_limit = |reason| matches!(reason, Reason::WaitingForGrace | Reason::WaitingForProfile);
+                    let on_target = cause.filter(|cause| !has_own_limit(cause.reason()));
                     waiting.extend(on_target.map(|_| (id, since(id))));
                 }
                 Progress::Succeeded => results.push((id, None)),
