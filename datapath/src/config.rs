@@ -51,6 +51,8 @@ pub struct RailsConfig {
     /// How long a server still accepts frames from the director that a vNIC has left, while the LAN's switch learns the
     /// new port. It also limits a handover to the next epoch.
     pub overlap: Duration,
+    /// A director paces its hellos as if it had at least this number of servers. For tests.
+    pub assumed_servers: usize,
     /// Faults to inject, for tests of a real process.
     #[cfg(feature = "testing")]
     pub faults: Option<Faults>,
@@ -69,6 +71,7 @@ impl RailsConfig {
             accepts_udp_super_frames: kernel_accepts_udp_super_frames(),
             stands_by: true,
             overlap: Duration::from_millis(100),
+            assumed_servers: 0,
             #[cfg(feature = "testing")]
             faults: None,
         }

@@ -37,6 +37,10 @@ pub(crate) trait Engine: Send + 'static {
     fn ready(&mut self, readiness: Readiness, now: Nanos);
     /// The hello interval is over, and all that was ready has been served.
     fn tick(&mut self, _now: Nanos) {}
+    /// Whether it needs no timer, because its deadlines cover all its work. Each turn then ends with a tick.
+    fn is_resting(&self) -> bool {
+        false
+    }
     /// Sends what the turn gathered. `all_seen`: nothing that was ready is left for the next turn, as far as the wait
     /// could tell.
     fn finish(&mut self, now: Nanos, all_seen: bool);
@@ -49,26 +53,25 @@ pub(crate) trait Engine: Send + 'static {
 pub(crate) struct Threads<T: Send + Sync + 'static> {
     exchange: Arc<Exchange<T>>,
     handles: Vec<JoinHandle<()>>,
-    timers: Vec<Arc<TimerFd>>,
     tempo: Arc<SharedTempo>,
 }
 
 impl<T: Send + Sync + 'static> Threads<T> {
     pub fn new(exchange: Arc<Exchange<T>>, tempo: Arc<SharedTempo>) -> Self {
-        Self { exchange, handles: Vec::new(), timers: Vec::new(), tempo }
+        Self { exchange, handles: Vec::new(), tempo }
     }
 
     /// Starts the thread of the next lane. `epoll` may be given further descriptors while it runs.
     pub fn spawn(&mut self, name: &str, epoll: Arc<Epoll>, mut engine: impl Engine) -> Result<(), StartError> {
-        let (lane, interval) = (self.handles.len(), Duration::from_nanos(self.tempo.hello_interval()));
-        let timer = Arc::new(TimerFd::every(interval).map_err(StartError::wait)?);
-        self.timers.push(Arc::clone(&timer));
-        epoll.add(&*timer, TIMER).map_err(StartError::wait)?;
+        let lane = self.handles.len();
+        let timer = TimerFd::every(Duration::ZERO).map_err(StartError::wait)?;
+        epoll.add(&timer, TIMER).map_err(StartError::wait)?;
         epoll.add(self.exchange.wake_fd(lane), WAKE).map_err(StartError::wait)?;
         let exchange = Arc::clone(&self.exchange);
+        let tempo = Arc::clone(&self.tempo);
         let run = move || {
             Priority::Serving.take();
-            drive(&mut engine, &epoll, &timer, &exchange, lane);
+            drive(&mut engine, &epoll, (&timer, &tempo), &exchange, lane);
         };
         let handle = std::thread::Builder::new().name(name.into()).spawn(run);
         self.handles.push(handle.map_err(|source| StartError::Thread { source })?);
@@ -77,9 +80,7 @@ impl<T: Send + Sync + 'static> Threads<T> {
 
     pub fn set_tempo(&self, tempo: Tempo) {
         self.tempo.set(tempo);
-        if let Err(error) = self.timers.iter().try_for_each(|timer| timer.set(tempo.hello_interval)) {
-            tracing::error!(%error, "cannot change the hello interval");
-        }
+        self.exchange.wake();
     }
 }
 
@@ -94,9 +95,23 @@ impl<T: Send + Sync + 'static> Drop for Threads<T> {
     }
 }
 
-fn drive<T>(engine: &mut impl Engine, epoll: &Epoll, timer: &TimerFd, exchange: &Exchange<T>, lane: usize) {
+fn drive<T>(
+    engine: &mut impl Engine,
+    epoll: &Epoll,
+    (timer, tempo): (&TimerFd, &SharedTempo),
+    exchange: &Exchange<T>,
+    lane: usize,
+) {
     let mut events = Events::with_room_for(READY_AT_ONCE);
+    let mut period = 0;
     while !exchange.is_stopped() {
+        let is_resting = engine.is_resting();
+        let wanted = if is_resting { 0 } else { tempo.hello_interval() };
+        if std::mem::replace(&mut period, wanted) != wanted
+            && let Err(error) = timer.set(Duration::from_nanos(period))
+        {
+            tracing::error!(%error, "cannot change the hello interval");
+        }
         let timeout = engine.next_deadline().map(left);
         if let Err(error) = epoll.wait(&mut events, timeout) {
             tracing::error!(%error, "waiting for frames failed");
@@ -104,11 +119,11 @@ fn drive<T>(engine: &mut impl Engine, epoll: &Epoll, timer: &TimerFd, exchange: 
         }
         let now = monotonic_ns();
         engine.begin(now);
-        let mut tick = false;
+        let mut tick = is_resting;
         for readiness in events.iter() {
             match readiness.token {
                 WAKE => exchange.wake_fd(lane).clear(),
-                TIMER => tick = timer.expirations() > 0,
+                TIMER => tick |= timer.expirations() > 0,
                 _ => engine.ready(readiness, now),
             }
         }

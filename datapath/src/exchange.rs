@@ -98,6 +98,10 @@ impl<T> Adopted<T> {
         self.exchange.wake();
     }
 
+    pub fn wake_other(&self) {
+        self.exchange.wake[1 - self.lane].wake();
+    }
+
     /// Takes a newer table over, if there is one, and shows it to `adopt`. Returns whether there was one.
     pub fn refresh(&mut self, adopt: impl FnOnce(&T)) -> bool {
         let generation = self.exchange.generation.load(Ordering::Acquire);

@@ -1,6 +1,6 @@
 /// Enough for a rail header, a record header, an offload header, addresses and a tag, for a whole announcement, and for
 /// an authenticated hello.
-const ROOM: usize = 126;
+const ROOM: usize = 127;
 
 /// The first bytes of a message or frame, put together anew, while the rest stays where it was received.
 #[derive(Clone, Copy, Debug)]

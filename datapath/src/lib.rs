@@ -10,8 +10,8 @@
 //! * [`DirectorDatapath`] and [`ServerDatapath`] run on threads. With the feature `testing`, `SteppedDirector` and
 //!   `SteppedServer` are the same engines for a simulation.
 //! * Where it can, the kernel carries in their place, by their tables: see `kernel`.
-//! * Decisions are separate from I/O: [`liveness`], `lease`, `director::switch`, `director::hold` and [`Pace`] use no
-//!   socket and no clock.
+//! * Decisions are separate from I/O: [`liveness`], `pacing`, `lease`, `director::switch`, `director::hold` and
+//!   [`Pace`] use no socket and no clock.
 //! * In a secure cluster messages are authenticated: see [`auth`].
 //! * `qos` enforces bandwidth guarantees and limits.
 //! * Every drop has a [`Cause`], and is counted.
@@ -24,6 +24,7 @@ compile_error!("only little-endian targets are supported: offload headers are se
 mod announcement;
 pub mod arena;
 pub mod auth;
+mod beacon_watch;
 mod cause;
 mod checksum;
 mod clock;
@@ -47,6 +48,7 @@ mod lease;
 pub mod liveness;
 mod neighbours;
 mod outbox;
+mod pacing;
 mod parts;
 pub mod path_loss;
 mod path_mtu;
@@ -67,6 +69,7 @@ mod tempo;
 mod waiter;
 mod way;
 
+pub use beacon_watch::BeaconSource;
 pub use cause::Cause;
 pub use clock::Clock;
 pub use config::{Choose, DatapathChoice, DirectorConfig, RailsConfig, Role, ServerConfig};
@@ -81,15 +84,15 @@ pub use edge::kernel::{mac_of, port_state};
 pub use error::{EdgeError, KernelError, Problem, PublishReport, StartError};
 pub use event::{Event, Events};
 pub use filter::{Filter, RuleMatches};
-pub use kernel::{DatapathKind, LeaseGate, remove_remnants};
+pub use kernel::{DatapathKind, LeaseGate, beacon_group, remove_remnants};
 pub use lease::{Grant, Lease, Pause, StallGuard};
 pub use liveness::DownCause;
 pub use neighbours::{announce_addresses, probe_address};
+pub use pacing::DORMANT_HELLO_INTERVAL;
 pub use path_mtu::LowMtu;
 pub use peer::{Machine, PathState, Peer, PeerPaths};
 pub use ping::Pinger;
 pub use priority::Priority;
-pub use prober::DORMANT_HELLO_INTERVAL;
 pub use qos::{
     AdapterQos, Bottleneck, NotEnforced, Pacer, QosClass, QosLink, QosProblem, QosStatus, QosTable, QueueStatus,
 };

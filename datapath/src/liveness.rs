@@ -129,6 +129,16 @@ impl Liveness {
         }
     }
 
+    /// Hellos that asked for an answer got none.
+    pub fn on_unanswered(&mut self) -> Option<Change> {
+        self.fall(State::Silent, DownCause::Silent)
+    }
+
+    /// When the peer counts as silent, unless it is so already.
+    pub fn deadline(&self) -> Option<Nanos> {
+        (self.state != State::Silent).then(|| self.last_heard + self.patience)
+    }
+
     pub fn is_up(&self) -> bool {
         matches!(self.state, State::Up { .. })
     }
@@ -191,7 +201,7 @@ mod tests {
         let up = (State::Up { incarnation: incarnation(2) }, None);
         let falls = |(state, _): Outcome, cause| (state, Some(Change::Down(cause)));
         let states = [silent.0, one_way.0, up.0];
-        let table: [(&str, Event, [Outcome; 3]); 8] = [
+        let table: [(&str, Event, [Outcome; 3]); 9] = [
             ("message", |it| it.on_message(incarnation(2), 110), [one_way, one_way, up]),
             ("message of another", |it| it.on_message(incarnation(3), 110), [other, other, falls(other, Restarted)]),
             ("heard", |it| it.on_hello(&hello(Some(1), false), 110), [silent, (up.0, Some(Change::Up)), up]),
@@ -202,6 +212,7 @@ mod tests {
             ),
             ("going", |it| it.on_hello(&hello(Some(1), true), 110), [silent, silent, falls(silent, Going)]),
             ("refused", Liveness::on_refused, [silent, silent, falls(silent, Refused)]),
+            ("unanswered", Liveness::on_unanswered, [silent, silent, falls(silent, Silent)]),
             ("early tick", |it| it.on_tick(129), [silent, one_way, up]),
             ("late tick", |it| it.on_tick(130), [silent, silent, falls(silent, Silent)]),
         ];

@@ -7,6 +7,7 @@ use twinrail_proto::rail::{ClusterTag, Header, Incarnation, Kind};
 
 use crate::arena::Arena;
 use crate::auth::{Demands, Keyring};
+use crate::beacon_watch::BeaconSource;
 use crate::clock::Clock;
 use crate::config::{DatapathChoice, RailsConfig, Role};
 use crate::counters::MachineTally;
@@ -40,6 +41,8 @@ pub(crate) struct Shared {
     /// Err: why the kernel does not carry.
     pub kernel: Result<Arc<KernelDatapath>, String>,
     pub cells: Arc<Cells>,
+    pub beacon_source: Option<Arc<dyn BeaconSource>>,
+    pub assumed_servers: usize,
     pub stands_by: bool,
     pub learned: Arc<Learned>,
     pub events: Arc<Events>,
@@ -50,16 +53,24 @@ pub(crate) struct Shared {
     /// Which rails send frames by RDMA.
     pub rdma: [bool; 2],
     pub grants: Arc<OwnGrants>,
-    /// None: the machine is simulated.
+    /// None: the machine is simulated, or shares its rails' devices with others.
     _neighbour_retry: Option<Periodic>,
 }
 
 impl Parts {
     /// Opens the rails and the flight recorder, and starts the kernel datapath.
-    pub fn open(role: Role, config: &RailsConfig, recorder: Option<&Path>, events: Events) -> Result<Self, StartError> {
-        let mut shared = Shared::new(config, Clock::Monotonic, events);
+    pub fn open(
+        role: Role,
+        config: &RailsConfig,
+        recorder: Option<&Path>,
+        beacon_source: Option<Arc<dyn BeaconSource>>,
+        events: Events,
+    ) -> Result<Self, StartError> {
+        let mut shared = Shared { beacon_source, ..Shared::new(config, Clock::Monotonic, events) };
         let rails = Rails::open(config, shared.header)?;
-        shared._neighbour_retry = Some(neighbour_retry::keep_short(config).map_err(StartError::wait)?);
+        if shared.beacon_source.is_none() {
+            shared._neighbour_retry = Some(neighbour_retry::keep_short(config).map_err(StartError::wait)?);
+        }
         shared.recorder = recorder.map(Recorder::open).transpose()?.map(Arc::new);
         shared.kernel = start_kernel(role, config, shared.recorder.as_deref())?;
         // The eBPF loader has parsed and freed the kernel's type information, some 20 MB.
@@ -128,6 +139,8 @@ impl Shared {
             recorder: None,
             kernel: Err("the machine is simulated".into()),
             cells: Cells::private(),
+            beacon_source: None,
+            assumed_servers: config.assumed_servers,
             stands_by: config.stands_by,
             learned: Arc::default(),
             events: Arc::new(events),

@@ -44,8 +44,17 @@ impl PathLoss {
             }
         }
         if self.totals_lost() != before {
-            self.alert_until = now + ALERT_FOR;
+            self.suspect(now);
         }
+    }
+
+    /// There is a sign of loss, so the path is measured more closely for a while.
+    pub fn suspect(&mut self, now: Nanos) {
+        self.alert_until = now + ALERT_FOR;
+    }
+
+    pub fn is_suspect(&self, now: Nanos) -> bool {
+        now < self.alert_until
     }
 
     /// The peer's next process numbers its hellos from the start.
@@ -56,7 +65,7 @@ impl PathLoss {
     /// Returns the sequence number of the next hello, and whether a probe is due before it.
     pub fn next_hello(&mut self, now: Nanos) -> (u32, bool) {
         self.sent = self.sent.wrapping_add(1);
-        let interval = if now < self.alert_until { ALERT_PROBE_INTERVAL } else { USUAL_PROBE_INTERVAL };
+        let interval = if self.is_suspect(now) { ALERT_PROBE_INTERVAL } else { USUAL_PROBE_INTERVAL };
         (self.sent, self.outgoing.is_some() && self.sent.is_multiple_of(interval))
     }
 

@@ -1,9 +1,10 @@
 //! The largest datagram that passes a path. A switch with a lower MTU than the hosts drops large packets silently, and
 //! hellos are too small to notice. No clock and no socket: time is an argument.
 //!
-//! Both ends send a full-size probe every second, and report in their hellos the largest probe that they received
-//! recently. While either direction falls short, they also try the common smaller MTUs. Probes are not authenticated: a
-//! forged probe can hide a fault, but cannot make a working path look faulty.
+//! Both ends send a full-size probe every second, or after every few hellos on a slow path. Their hellos report the
+//! largest probe that they received recently. While either direction falls short, they also try the common smaller
+//! MTUs. Probes are not authenticated: a forged probe can hide a fault, but cannot make a working path look
+//! faulty.
 
 use crate::rail::Nanos;
 
@@ -14,11 +15,10 @@ pub(crate) const SMALLEST_DATAGRAM: u32 = 1232;
 const COMMON_MTUS: [u32; 7] = [9100, 9000, 4092, 2044, 1600, 1500, 1400];
 
 const PROBE_EVERY: Nanos = 1_000_000_000;
+const SLOW_HELLOS_PER_PROBE: Nanos = 4;
 const RETRY_EVERY: Nanos = 100_000_000;
 /// Number of retries before a path counts as faulty, so that congestion does not look like a low MTU.
 const RETRIES: u32 = 15;
-/// How long a received probe is reported.
-const REPORT_FOR: Nanos = 3_500_000_000;
 
 /// A path that does not pass the packets that its hosts are configured for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -36,13 +36,28 @@ pub(crate) struct PathMtu {
     last_sent: Option<Nanos>,
     retries: u32,
     reduced: Option<u32>,
+    slow_interval: Nanos,
 }
 
 impl PathMtu {
+    pub fn set_slow_interval(&mut self, interval: Nanos) {
+        self.slow_interval = interval;
+    }
+
+    fn probe_interval(&self) -> Nanos {
+        PROBE_EVERY.max(SLOW_HELLOS_PER_PROBE * self.slow_interval)
+    }
+
+    /// Probes have failed more often than the start of a path explains.
+    pub fn is_retrying(&self) -> bool {
+        (3..RETRIES).contains(&self.retries)
+    }
+
     pub fn on_probe(&mut self, size: usize, now: Nanos) {
         let size = u16::try_from(size).unwrap_or(u16::MAX);
         if size >= self.report(now) {
-            self.received = (size, now + REPORT_FOR);
+            // Two probes in a row may be lost.
+            self.received = (size, now + self.probe_interval() * 7 / 2);
         }
     }
 
@@ -66,7 +81,8 @@ impl PathMtu {
         } else if !retrying {
             self.reduced = Some(passes);
         }
-        let due = self.last_sent.is_none_or(|it| now >= it + if retrying { RETRY_EVERY } else { PROBE_EVERY });
+        let interval = if retrying { RETRY_EVERY } else { self.probe_interval() };
+        let due = self.last_sent.is_none_or(|it| now >= it + interval);
         if due {
             (self.last_sent, self.retries) = (Some(now), self.retries + u32::from(retrying));
         }

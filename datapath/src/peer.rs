@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU32, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
 
 use twinrail_proto::domain::{Name, PathQuality, PathReading, Rail, RailAddresses};
 
@@ -43,6 +44,8 @@ pub struct PathState {
     /// 0: nothing was ever heard.
     pub last_heard_ns: Nanos,
     pub round_trip_ns: Option<Nanos>,
+    /// The interval of its hellos, if the size of the cluster has made that longer than the configured one; otherwise 0.
+    pub slow_interval_ns: Nanos,
     /// The path is up, but drops full-size packets.
     pub low_mtu: Option<LowMtu>,
     /// The peer's last hello, on either path, announced an orderly stop.
@@ -63,6 +66,11 @@ impl PeerPaths {
 
     pub fn addresses(&self) -> RailAddresses {
         self.0.addresses
+    }
+
+    /// See [`PathState::slow_interval_ns`].
+    pub fn slow_interval(&self) -> Duration {
+        Duration::from_nanos(self.0.slow_interval())
     }
 
     pub fn readings(&self) -> [PathReading; 2] {
@@ -124,6 +132,8 @@ pub(crate) struct PathCell {
     pub prompt: AtomicBool,
     /// The beacon interval that follows from the peer's last hello; 0 if it is always the shortest.
     pub beacon_interval: AtomicU64,
+    /// What the director's last hello has promised. See [`PathState::slow_interval_ns`].
+    pub slow_interval: AtomicU64,
     /// The peer's last hello came from a release whose beacons do not follow the timing.
     pub has_fixed_beacons: AtomicBool,
     /// From the peer's last hello.
@@ -174,6 +184,10 @@ impl std::fmt::Display for Machine {
 impl PathCell {
     pub fn is_up(&self) -> bool {
         self.up.load(Ordering::Relaxed)
+    }
+
+    pub fn slow_interval(&self) -> Nanos {
+        self.slow_interval.load(Ordering::Relaxed)
     }
 
     /// Never waits: a reading that is skipped is part of the next one.
@@ -262,6 +276,11 @@ impl PeerEntry {
         stands_by.then(|| prefer((a | b << 1) & self.usable_rails(), self.best_rails()))
     }
 
+    /// The longer one of the two paths.
+    pub fn slow_interval(&self) -> Nanos {
+        self.paths[0].slow_interval().max(self.paths[1].slow_interval())
+    }
+
     pub fn is_reachable(&self) -> bool {
         self.paths.iter().any(PathCell::is_up)
     }
@@ -286,6 +305,7 @@ impl PeerEntry {
                 since_ns: cell.since.load(Ordering::Relaxed),
                 last_heard_ns: cell.last_heard.load(Ordering::Relaxed),
                 round_trip_ns: Some(cell.round_trip.load(Ordering::Relaxed)).filter(|&it| it > 0),
+                slow_interval_ns: cell.slow_interval(),
                 low_mtu: cell.reduced().filter(|_| cell.is_up()).map(|it| LowMtu { configured, passes: it + headers }),
                 goodbye: cell.goodbye.load(Ordering::Relaxed),
                 refused_ns: Some(cell.refused.load(Ordering::Relaxed)).filter(|&it| it > 0),
@@ -356,6 +376,11 @@ impl PeerTable {
 
     pub fn cells(&self) -> impl Iterator<Item = (&Cell, RailAddresses)> {
         self.entries.iter().filter_map(|it| Some((it.cell.as_ref()?, it.addresses)))
+    }
+
+    /// The longest of all peers; 0 if no path is slow.
+    pub fn slow_interval(&self) -> Nanos {
+        self.entries.iter().map(|entry| entry.slow_interval()).max().unwrap_or(0)
     }
 
     pub fn have_cells(&self) -> bool {

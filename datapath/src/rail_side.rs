@@ -211,6 +211,16 @@ impl RailSide {
         self.prober.judge_promptness(self.more, now)
     }
 
+    /// See [`Prober::rests_until`].
+    pub fn rests_until(&self) -> Option<Nanos> {
+        self.prober.rests_until()
+    }
+
+    /// See [`Prober::take_change`].
+    pub fn take_path_change(&mut self) -> bool {
+        self.prober.take_change()
+    }
+
     pub fn set_forwarding(&mut self, forwards: bool) {
         self.prober.lacks_lease = !forwards;
         self.prober.forwards = self.prober.forwards.and(Some(forwards));
@@ -235,7 +245,8 @@ impl RailSide {
     }
 
     pub fn next_deadline(&self) -> Option<Nanos> {
-        self.receivers.iter().filter_map(|it| it.next_deadline()).chain(self.outbox.next_deadline()).min()
+        let of_rails = self.receivers.iter().filter_map(|it| it.next_deadline());
+        of_rails.chain(self.outbox.next_deadline()).chain(self.rests_until()).min()
     }
 
     /// Records that are to be carried, if it is not a hello. With an error: whether a director says hello.
@@ -272,6 +283,9 @@ impl RailSide {
             Some(_) => self.keyring.open_greeting(from, bytes, HEADER_LENGTH + SHORTEST_HELLO),
             None => self.keyring.open_records(from, bytes, matches!(parsed, Message::Authenticated(_))),
         };
+        if hello.is_some() && proof.is_err() {
+            self.prober.on_rejected(peer, rail);
+        }
         let proof = proof.map_err(refused)?;
         match proof {
             Proof::Trusted => self.prober.on_message(peer, rail, header.incarnation, now),

@@ -9,7 +9,7 @@ use crate::rail::Nanos;
 const RAREST_HELLO: Nanos = 1_000_000_000;
 
 pub(crate) const SHORTEST_POLL_INTERVAL: Nanos = 10_000_000;
-const LONGEST_POLL_INTERVAL: Nanos = 250_000_000;
+pub(crate) const LONGEST_POLL_INTERVAL: Nanos = 250_000_000;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Tempo {
@@ -61,10 +61,14 @@ impl SharedTempo {
         self.hello_interval.load(Ordering::Relaxed)
     }
 
-    /// The interval of a server's periodic work on its vNICs. Longer timeouts are chosen for large or busy clusters, where
+    /// The interval of a server's periodic work on its vNICs. Longer timeouts are chosen for busy machines, where
     /// that work must slow down too.
     pub fn poll_interval(&self) -> Nanos {
         self.hello_interval().clamp(SHORTEST_POLL_INTERVAL, LONGEST_POLL_INTERVAL)
+    }
+
+    pub fn missed_hellos(&self) -> u32 {
+        self.missed_hellos.load(Ordering::Relaxed)
     }
 
     pub fn longest_pause(&self) -> Nanos {
@@ -73,7 +77,7 @@ impl SharedTempo {
 
     /// How long a peer may be silent that says hello so often: a machine that goes by another tempo is not taken for dead.
     pub fn patience(&self, peer_interval: Nanos) -> Nanos {
-        self.interval_with(peer_interval) * u64::from(self.missed_hellos.load(Ordering::Relaxed))
+        self.interval_with(peer_interval) * u64::from(self.missed_hellos())
     }
 
     /// The silence after which a server avoids a path, before the path is down. A false alarm costs only an announcement.
@@ -87,7 +91,7 @@ impl SharedTempo {
         peer_interval.min(RAREST_HELLO).max(self.longest_hello_interval.load(Ordering::Relaxed))
     }
 
-    fn interval_with(&self, peer_interval: Nanos) -> Nanos {
+    pub fn interval_with(&self, peer_interval: Nanos) -> Nanos {
         self.hello_interval().max(self.expected_of(peer_interval))
     }
 }

@@ -53,7 +53,8 @@ struct Rails {
 
 #[derive(Serialize)]
 struct Trial {
-    flight_recorder: PathBuf,
+    flight_recorder: Option<PathBuf>,
+    assumed_servers: Option<u32>,
 }
 
 #[derive(Serialize)]
@@ -109,6 +110,8 @@ fn render(layout: &Layout, id: &LabId, name: &str, kind: MachineKind) -> Result<
     } else if layout.secure {
         extra.entry("security").or_insert_with(|| toml::Table::new().into());
     }
+    let flight_recorder = layout.flight_recorder.then(|| flight_file(&run_dir, name));
+    let assumed_servers = layout.assumed_servers.filter(|_| is_director);
     let file = MachineFile {
         cluster: CLUSTER,
         name,
@@ -122,7 +125,8 @@ fn render(layout: &Layout, id: &LabId, name: &str, kind: MachineKind) -> Result<
         rail: carriers(layout),
         verbs: verbs(layout, id, name),
         directors: directors(layout, is_director)?,
-        trial: layout.flight_recorder.then(|| Trial { flight_recorder: flight_file(&run_dir, name) }),
+        trial: (flight_recorder.is_some() || assumed_servers.is_some())
+            .then_some(Trial { flight_recorder, assumed_servers }),
         extra: with_timing(layout, extra),
     };
     toml::to_string(&file).with_context(|| format!("could not write the configuration of {name} as TOML"))

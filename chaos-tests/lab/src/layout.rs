@@ -5,7 +5,7 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use anyhow::{Context, Result};
 use twinrail_proto::domain::{DirectorRole, Rail};
 
-use super::setting::{OPEN_VARIABLE, Timeouts, setting};
+use super::setting::{OPEN_VARIABLE, SERVERS_VARIABLE, Timeouts, setting};
 
 /// The usual limit of data-centre switches.
 const JUMBO_MTU: u32 = 9_216;
@@ -166,6 +166,8 @@ pub struct Layout {
     /// `cipher` in `[rails]` of every machine.
     pub cipher: Option<&'static str>,
     pub timeouts: Timeouts,
+    /// Directors pace their hellos as in a cluster of this size.
+    pub assumed_servers: Option<u32>,
     /// Sections and keys added to every director's configuration file.
     pub director_extra: toml::Table,
     /// The same for the servers.
@@ -216,6 +218,7 @@ impl Layout {
             secure: std::env::var_os(OPEN_VARIABLE).is_none(),
             separate_cas: false,
             timeouts: Timeouts::Default,
+            assumed_servers: std::env::var(SERVERS_VARIABLE).ok().and_then(|number| number.parse().ok()),
             director_extra: toml::Table::new(),
             server_extra: toml::Table::new(),
             authenticates_frames: false,

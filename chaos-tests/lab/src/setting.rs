@@ -15,6 +15,8 @@ pub const VERBS_VARIABLE: &str = "TWINRAIL_LAB_VERBS";
 pub const EMULATED_VARIABLE: &str = "TWINRAIL_LAB_EMULATED";
 /// Set to anything for labs without `[security]`: releases before it need that.
 pub const OPEN_VARIABLE: &str = "TWINRAIL_LAB_OPEN";
+/// A number of servers, for labs whose directors pace their hellos as in a cluster of that size.
+pub const SERVERS_VARIABLE: &str = "TWINRAIL_LAB_ASSUMED_SERVERS";
 
 /// A wait times out after this multiple of the longest time that an idle machine needs.
 const PATIENCE: u32 = 6;

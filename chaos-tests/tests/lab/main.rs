@@ -76,6 +76,7 @@ mod scsi_disks;
 mod security;
 mod server_status;
 mod slips;
+mod slow_paths;
 mod spares;
 mod steps;
 mod strangers;

@@ -12,7 +12,7 @@ use twinrail_datapath_sys::monotonic_ns;
 use twinrail_proto::domain::Rail;
 
 use crate::error::StartError;
-use crate::kernel::{Beacon, BeaconSockets, Cell, LATELY, SHORTEST_BEACON_INTERVAL, beacon_interval};
+use crate::kernel::{Beacon, BeaconSockets, Cell, LATELY, SHORTEST_BEACON_INTERVAL, beacon_interval, unicast_interval};
 use crate::peer::{Machine, PeerEntry};
 use crate::priority::Priority;
 use crate::rail::Nanos;
@@ -20,6 +20,8 @@ use crate::tempo::SharedTempo;
 
 /// How often the listeners are determined, in beacon intervals. Unlike a beacon, that costs time for each server.
 const LOOK_EVERY: Nanos = 6;
+/// The same time grows with the number of peers.
+const LOOK_INTERVAL_PER_PEER: Nanos = 200_000;
 
 /// The upper bound of the extra sleep after slow sends.
 const LONGEST_REST: Nanos = 20_000_000;
@@ -42,10 +44,26 @@ pub(super) type Peers = Arc<ArcSwap<Vec<Arc<PeerEntry>>>>;
 /// The recipients of beacons.
 #[derive(Default)]
 struct Listeners {
-    /// The group of each rail on which a server was heard, and the servers that ask for unicast.
-    targets: Vec<(Rail, Option<IpAddr>, Beacon)>,
+    /// The rails on which a server was heard.
+    groups: Vec<Rail>,
+    unicast: Vec<Listener>,
     /// An agent expects the shortest interval with any timing. It counts while it is away, because it may return at once.
     has_old_agent: bool,
+}
+
+/// A server that asks for unicast.
+struct Listener {
+    rail: Rail,
+    address: IpAddr,
+    /// The place among the peers, which spreads the servers over the rounds.
+    place: u64,
+    least_interval: Nanos,
+}
+
+impl Listener {
+    fn is_due(&self, round: u64, interval: Nanos) -> bool {
+        (round + self.place).is_multiple_of((self.least_interval / interval).max(1))
+    }
 }
 
 /// The beacon interval that servers know of. It shrinks at once, and grows only after it has been announced.
@@ -70,19 +88,25 @@ impl Beacons {
             Priority::Beacons.take();
             let (mut listeners, mut next_look) = (Listeners::default(), 0);
             let mut known = KnownInterval { interval: Nanos::MAX, current_at: 0 };
-            while !stopped.load(Ordering::Relaxed) {
+            for round in (0..).take_while(|_| !stopped.load(Ordering::Relaxed)) {
                 let now = monotonic_ns();
                 let paced = known.update(beacon_interval(tempo.hello_interval()), now);
                 if now >= next_look {
                     sockets.open();
-                    (listeners, next_look) = (Listeners::among(&peers.load(), now), now + LOOK_EVERY * paced);
-                    listeners.targets.retain(|(_, to, _)| multicast || to.is_some());
-                }
-                if now < machine.lease_end() && !machine.is_bypassed() {
-                    listeners.targets.iter().for_each(|&(rail, to, kind)| sockets.send(rail, to, kind));
+                    let peers = peers.load();
+                    listeners = Listeners::among(&peers, now);
+                    listeners.groups.retain(|_| multicast);
+                    next_look = now + (LOOK_EVERY * paced).max(peers.len() as Nanos * LOOK_INTERVAL_PER_PEER);
                 }
                 let interval = if listeners.has_old_agent { SHORTEST_BEACON_INTERVAL } else { paced };
-                let next = if listeners.targets.is_empty() { next_look } else { now + interval };
+                if now < machine.lease_end() && !machine.is_bypassed() {
+                    listeners.groups.iter().for_each(|&rail| sockets.send(rail, None, Beacon::Multicast));
+                    for listener in listeners.unicast.iter().filter(|listener| listener.is_due(round, interval)) {
+                        sockets.send(listener.rail, Some(listener.address), Beacon::Unicast);
+                    }
+                }
+                let has_listeners = !listeners.groups.is_empty() || !listeners.unicast.is_empty();
+                let next = if has_listeners { now + interval } else { next_look };
                 // Nothing else runs on its core while it sends, so it rests at least as long.
                 let sent = monotonic_ns();
                 let rest = next.saturating_sub(sent).max((sent - now).min(LONGEST_REST));
@@ -113,20 +137,25 @@ impl Listeners {
     fn among(peers: &[Arc<PeerEntry>], now: Nanos) -> Self {
         let within = |heard: Nanos, time| heard != 0 && now < heard + time;
         let mut listeners = Self::default();
-        for rail in Rail::ALL {
-            let mut is_heard = false;
-            for server in peers.iter().filter(|peer| matches!(peer.machine, Machine::Server(_))) {
-                listeners.has_old_agent |= server.paths[rail.index()].has_fixed_beacons.load(Ordering::Relaxed);
+        for (place, server) in (0..).zip(peers).filter(|(_, peer)| matches!(peer.machine, Machine::Server(_))) {
+            for rail in Rail::ALL {
+                let path = &server.paths[rail.index()];
+                listeners.has_old_agent |= path.has_fixed_beacons.load(Ordering::Relaxed);
                 let Some(cell) = server.cell.as_ref().filter(|cell| within(cell.heard_any(rail), LATELY)) else {
                     continue;
                 };
-                is_heard = true;
-                if within(cell.heard(rail, Beacon::Unicast), ASKED_WITHIN) {
-                    listeners.targets.push((rail, Some(server.addresses.on(rail)), Beacon::Unicast));
+                if !listeners.groups.contains(&rail) {
+                    listeners.groups.push(rail);
                 }
-            }
-            if is_heard {
-                listeners.targets.insert(0, (rail, None, Beacon::Multicast));
+                if within(cell.heard(rail, Beacon::Unicast), ASKED_WITHIN) {
+                    let least_interval = unicast_interval(path.slow_interval());
+                    listeners.unicast.push(Listener {
+                        rail,
+                        address: server.addresses.on(rail),
+                        place,
+                        least_interval,
+                    });
+                }
             }
         }
         listeners
@@ -157,6 +186,14 @@ mod tests {
         for (hello_ms, now_ms, expected_ms) in steps {
             assert_eq!(known.update(beacon_interval(hello_ms * MS), now_ms * MS), expected_ms * MS, "at {now_ms} ms");
         }
+    }
+
+    #[test]
+    fn unicast_beacons_to_many_servers_are_spread_over_the_rounds() {
+        let least_interval = unicast_interval(crate::pacing::offer(300, 10 * MS));
+        let listener = |place| Listener { rail: Rail::A, address: [10, 0, 0, 1].into(), place, least_interval };
+        assert_eq!((0..300).filter(|&place| listener(place).is_due(7, 3 * MS)).count(), 20);
+        assert_eq!((0..40).filter(|&round| listener(0).is_due(round, 3 * MS)).collect::<Vec<_>>(), [0, 15, 30]);
     }
 
     #[test]

@@ -111,7 +111,7 @@ struct Assembly {
 impl DirectorDatapath {
     /// Opens the rails and starts the threads, with an empty table and no lease. `events` is called by the threads.
     pub fn start(config: DirectorConfig, events: Events) -> Result<Self, StartError> {
-        let parts = Parts::open(Role::Director, &config.rails, config.recorder.as_deref(), events)?;
+        let parts = Parts::open(Role::Director, &config.rails, config.recorder.as_deref(), None, events)?;
         let tempo = Arc::clone(&parts.shared.tempo);
         let datapath = parts.shared.kernel.clone().ok();
         let kernel = datapath.clone().map(KernelTables::new).transpose()?;

@@ -142,4 +142,8 @@ pub trait Devices: Send + Sync {
     /// Removes the devices of an earlier process that are not among these, or that were made for another name. Where a
     /// device is now does not matter: it may have been renamed, or given to a container.
     fn keep_only(&self, _wanted: &[&DeviceSpec]) {}
+    /// For devices that stand in for those of the kernel datapath.
+    fn beacon_source(&self) -> Option<Arc<dyn crate::BeaconSource>> {
+        None
+    }
 }

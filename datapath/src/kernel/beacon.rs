@@ -27,6 +27,12 @@ const LONGEST_BEACON_INTERVAL: Nanos = 75_000_000;
 /// A tunnel works in one direction if a beacon came through it within this time.
 pub(crate) const LATELY: Nanos = 1_000_000_000;
 
+/// A path is suspected when this number of beacons in a row is missing.
+pub(crate) const MISSED_BEACONS: Nanos = 3;
+
+/// Between a server's beacons to each director.
+pub(crate) const SERVER_BEACON_INTERVAL: Nanos = LATELY / 4;
+
 /// The network identifiers of VXLAN from here on are beacons.
 pub(crate) const FIRST_BEACON: u32 = 0xff_fff0;
 
@@ -36,6 +42,11 @@ const FAREWELL: u32 = FIRST_BEACON + 3;
 /// Three beacons are missing within one hello interval.
 pub(crate) fn beacon_interval(hello_interval: Nanos) -> Nanos {
     (hello_interval * 3 / 10).clamp(SHORTEST_BEACON_INTERVAL, LONGEST_BEACON_INTERVAL)
+}
+
+/// The least interval of unicast beacons on a slow path. It limits a director to 6,400 a second on each rail.
+pub(crate) fn unicast_interval(slow_interval: Nanos) -> Nanos {
+    slow_interval / 16
 }
 
 /// How a director's beacon travels. In a server's beacon: how the server wants the director's.
@@ -84,6 +95,11 @@ impl BeaconSockets {
     }
 }
 
+/// The multicast group on IPv4 rails.
+pub fn beacon_group(cluster: ClusterTag) -> Ipv4Addr {
+    Ipv4Addr::new(239, 255, 74, cluster.0 as u8)
+}
+
 /// Where the group cannot be joined, its beacons do not come, and the server asks for unicast.
 fn open(role: Role, own: IpAddr, cluster: ClusterTag) -> std::io::Result<(UdpSocket, SocketAddr)> {
     let socket = UdpSocket::bind((own, 0))?;
@@ -91,7 +107,7 @@ fn open(role: Role, own: IpAddr, cluster: ClusterTag) -> std::io::Result<(UdpSoc
     mark_control(&socket)?;
     let group = match own {
         IpAddr::V4(own) => {
-            let group = Ipv4Addr::new(239, 255, 74, cluster.0 as u8);
+            let group = beacon_group(cluster);
             socket.set_multicast_loop_v4(false)?;
             if role == Role::Server {
                 _ = socket.join_multicast_v4(&group, &own);

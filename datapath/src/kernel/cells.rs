@@ -146,7 +146,12 @@ impl Cell {
         self.read(rail.index() * 2 + kind as usize)
     }
 
-    /// The same for any kind.
+    /// Only for a cell that no program writes.
+    pub fn set_heard(&self, rail: Rail, kind: Beacon, at: Nanos) {
+        self.word(rail.index() * 2 + kind as usize).store(at, Ordering::Release);
+    }
+
+    /// Like [`Self::heard`], for any kind.
     pub fn heard_any(&self, rail: Rail) -> Nanos {
         self.heard(rail, Beacon::Multicast).max(self.heard(rail, Beacon::Unicast))
     }

@@ -36,7 +36,11 @@ use twinrail_datapath_sys::{create_tunnel, device_of_address, interface_index, m
 use twinrail_proto::domain::{AdapterId, Rail, RailAddresses};
 use twinrail_proto::rail::TUNNEL_PORT;
 
-pub(crate) use beacon::{Beacon, BeaconSockets, FIRST_BEACON, LATELY, SHORTEST_BEACON_INTERVAL, beacon_interval};
+pub use beacon::beacon_group;
+pub(crate) use beacon::{
+    Beacon, BeaconSockets, FIRST_BEACON, LATELY, MISSED_BEACONS, SERVER_BEACON_INTERVAL, SHORTEST_BEACON_INTERVAL,
+    beacon_interval, unicast_interval,
+};
 #[cfg(test)]
 pub(crate) use cells::CAUSES;
 pub(crate) use cells::{Cell, Cells};

@@ -74,6 +74,9 @@ impl Engine for FromDevices {
         if adopted {
             self.unpark(now);
         }
+        if changes.beacons {
+            self.adopted.wake_other();
+        }
         if changes.courses {
             (self.events)(Event::Steered);
         }
@@ -120,6 +123,11 @@ impl Engine for FromDevices {
         if self.ready.is_due(&self.adopted.table(), now) {
             self.say_ready(now);
         }
+    }
+
+    /// With a tunnel, steering wakes the thread often enough.
+    fn is_resting(&self) -> bool {
+        self.steering.watches_beacons() && self.parked.is_empty()
     }
 
     fn finish(&mut self, now: Nanos, _all_seen: bool) {

@@ -10,6 +10,7 @@ use super::further_macs::note_received;
 use super::way::end_handover;
 use crate::Cause;
 use crate::arena::Piece;
+use crate::beacon_watch::{self, BeaconSource};
 use crate::clock::Clock;
 use crate::counters::MachineTally;
 use crate::driver::Engine;
@@ -27,11 +28,15 @@ pub(crate) struct FromRails {
     pen: Option<Pen>,
     clock: Clock,
     learned: Arc<Learned>,
+    beacon_source: Option<Arc<dyn BeaconSource>>,
 }
 
 impl Engine for FromRails {
-    fn begin(&mut self, _now: Nanos) {
+    fn begin(&mut self, now: Nanos) {
         self.adopted.refresh(|table| self.side.adopt(&table.peers));
+        if let Some(source) = &self.beacon_source {
+            beacon_watch::copy_from(&**source, &self.adopted.table().peers, now);
+        }
         self.side.begin();
     }
 
@@ -45,9 +50,14 @@ impl Engine for FromRails {
 
     fn tick(&mut self, now: Nanos) {
         self.side.tick(now);
-        if self.side.judge_promptness(now) {
-            self.adopted.wake_all();
+        let has_path_change = self.side.take_path_change();
+        if self.side.judge_promptness(now) || has_path_change {
+            self.adopted.wake_other();
         }
+    }
+
+    fn is_resting(&self) -> bool {
+        self.side.rests_until().is_some()
     }
 
     fn finish(&mut self, now: Nanos, _all_seen: bool) {
@@ -66,7 +76,8 @@ impl Engine for FromRails {
 impl FromRails {
     pub fn new(adopted: Adopted<Forwarding>, side: RailSide, shared: &Shared) -> Self {
         let (tally, pen, clock) = (Arc::clone(&shared.tally), shared.pen(Recorded::ToDevice), shared.clock.clone());
-        Self { adopted, side, tally, pen, clock, learned: Arc::clone(&shared.learned) }
+        let beacon_source = shared.beacon_source.clone();
+        Self { adopted, side, tally, pen, clock, learned: Arc::clone(&shared.learned), beacon_source }
     }
 
     fn deliver(&mut self, table: &Forwarding, peer: u32, header: &RecordHeader, body: Piece) {

@@ -12,19 +12,16 @@
 
 use std::time::Duration;
 
-use crate::kernel::LATELY;
+use crate::kernel::{LATELY, MISSED_BEACONS};
 use crate::peer::{TunnelState, prefer};
 use crate::rail::Nanos;
-
-/// A path is suspected when this number of beacons in a row is missing.
-pub(super) const MISSED_BEACONS: Nanos = 3;
 
 /// A director that hears a server sends beacons within this number of intervals. If none comes, the tunnel is not trusted
 /// any longer.
 const FIRST_BEACON_WITHIN: Nanos = 20;
 
 /// A suspicion counts when a later look confirms it. After a pause of this machine the beacons that waited come first.
-const CONFIRM_AFTER: Nanos = 1_000_000;
+pub(super) const CONFIRM_AFTER: Nanos = 1_000_000;
 
 const GIVE_UP_AFTER: Nanos = 3_000_000_000;
 

@@ -65,7 +65,7 @@ use from_rails::FromRails;
 use kernel_tables::KernelTables;
 use publisher::Publisher;
 use repairs::Repairs;
-use steering::{Steering, Tunnel};
+use steering::{BeaconReceiver, Steering, Tunnel};
 
 /// A running datapath. Dropping it says goodbye to the directors, and stops and joins the threads. The devices stay if
 /// they can; where the kernel carries, their frames go on.
@@ -88,14 +88,18 @@ impl ServerDatapath {
     /// Opens the rails and starts the threads, with an empty table. `events` is called by the threads. `devices` makes the
     /// devices where the kernel does not carry.
     pub fn start(config: ServerConfig, devices: Box<dyn Devices>, events: Events) -> Result<Self, StartError> {
-        let parts = Parts::open(Role::Server, &config.rails, config.recorder.as_deref(), events)?;
+        let parts =
+            Parts::open(Role::Server, &config.rails, config.recorder.as_deref(), devices.beacon_source(), events)?;
         let shaper = Shaper::new(&config.rails, &parts.shared, None);
         let repairs = Repairs::new().map_err(StartError::wait)?;
         let tempo = Arc::clone(&parts.shared.tempo);
         let edges = Arc::new(Epoll::new().map_err(StartError::wait)?);
         let kernel = parts.shared.kernel.clone().ok().map(KernelTables::new).transpose()?;
         let sockets = BeaconSockets::new(Role::Server, config.rails.addresses, parts.shared.header.cluster);
-        let tunnel = kernel.as_ref().map(|it| Tunnel { sockets, pairs: Arc::clone(&it.pairs) });
+        let beacon_source = parts.shared.beacon_source.clone();
+        let receiver = kernel.as_ref().map(|it| BeaconReceiver::Kernel(Arc::clone(&it.pairs)));
+        let receiver = receiver.or(beacon_source.clone().map(BeaconReceiver::StandIn));
+        let tunnel = receiver.map(|receiver| Tunnel { sockets, receiver });
         let steering = Steering::new(&config.rails, config.choose, tunnel, &parts.shared);
         if kernel.is_some() {
             devices.keep_only(&[]);
@@ -103,6 +107,10 @@ impl ServerDatapath {
         let devices = kernel.as_ref().map_or(devices, |it| Box::new(Arc::clone(&it.pairs)));
         let Assembly { from_rails, from_devices, publisher } =
             assemble(parts, Box::new(VmDevices::new(devices)), kernel, steering, Some(Arc::clone(&edges)))?;
+        if let Some(source) = beacon_source {
+            let exchange = Arc::downgrade(&publisher.exchange);
+            source.subscribe(Box::new(move || exchange.upgrade().iter().for_each(|it| it.wake_fd(1).wake())));
+        }
         let rails = from_rails.side.epoll().map_err(StartError::wait)?;
         let mut threads = Threads::new(Arc::clone(&publisher.exchange), tempo);
         threads.spawn("from-rails", rails, from_rails)?;

@@ -6,7 +6,7 @@
 //! machine, whose rails seem to come and go, does not get busier. Otherwise the server reports now and then, because a
 //! director may have restarted.
 //!
-//! With a longer hello interval, the first reports are as fast, and the later ones slow down to that interval. Otherwise
+//! With a longer hello interval or on slow paths, the first reports are as fast, and the later ones slow down. Otherwise
 //! the reports of many servers would delay the hellos, which would move more vNICs and cause more reports.
 
 use std::sync::Arc;
@@ -17,7 +17,7 @@ use twinrail_proto::rail::Choice;
 use super::forwarding::{Adapter, Forwarding};
 use crate::fast_map::FastMap;
 use crate::rail::Nanos;
-use crate::tempo::{SHORTEST_POLL_INTERVAL, SharedTempo};
+use crate::tempo::{LONGEST_POLL_INTERVAL, SHORTEST_POLL_INTERVAL, SharedTempo};
 
 /// For so long the server insists: longer than a home announces the adapter, which it does only while it hears this.
 const INSISTENCE: Nanos = 3_000_000_000;
@@ -101,6 +101,7 @@ impl Ready {
         mut say: impl FnMut(&Adapter, Word),
     ) {
         (self.next, self.rest) = (None, (now + SELDOM, reachable(table)));
+        let longest_pause = self.tempo.poll_interval().max(table.peers.slow_interval()).min(LONGEST_POLL_INTERVAL);
         for adapter in table.adapters() {
             let (epoch, words) = (adapter.epoch.0, words(adapter));
             let restarted = Known { epoch, words, insist_until: now + INSISTENCE, changed_at: now, said: 0 };
@@ -122,7 +123,7 @@ impl Ready {
             words.iter().filter(|it| to_all || insists && it.is_chosen()).for_each(|word| say(adapter, word));
             if insists || repeats {
                 let pause = (now - known.changed_at) / BACKOFF_SHARE;
-                let next = now + pause.clamp(SHORTEST_POLL_INTERVAL, self.tempo.poll_interval());
+                let next = now + pause.clamp(SHORTEST_POLL_INTERVAL, longest_pause);
                 self.next = Some(self.next.map_or(next, |earlier| earlier.min(next)));
             }
             self.rest.0 = self.rest.0.min(self.next.unwrap_or(known.said + SELDOM));

@@ -9,20 +9,17 @@ use twinrail_proto::domain::{AdapterId, Epoch, MAX_DIRECTORS, Rail};
 use twinrail_proto::rail::Choice;
 
 use super::forwarding::{Adapter, Forwarding};
-use super::hearing::{Hearing, MISSED_BEACONS, Signs, Way};
+use super::hearing::{CONFIRM_AFTER, Hearing, Signs, Way};
 use super::ready::{Word, Words};
 use super::way::{ANY_DIRECTOR, WayWord, begin_handover, end_handover};
+use crate::beacon_watch::{self, BeaconSource, Watch, director_interval, multicast_interval};
 use crate::config::{Choose, RailsConfig};
 use crate::edge::pair::Pairs;
 use crate::fast_map::FastMap;
-use crate::kernel::{Beacon, BeaconSockets, Cell, LATELY, SHORTEST_BEACON_INTERVAL};
+use crate::kernel::{Beacon, BeaconSockets, Cell, LATELY, MISSED_BEACONS, SERVER_BEACON_INTERVAL};
 use crate::parts::Shared;
-use crate::peer::PathCell;
 use crate::rail::Nanos;
 use crate::tempo::SharedTempo;
-
-/// Between two beacons to each director.
-const BEACON_EVERY: Nanos = LATELY / 4;
 
 pub(super) struct Steering {
     choose: Choose,
@@ -44,7 +41,18 @@ pub(super) struct Steering {
 
 pub(super) struct Tunnel {
     pub sockets: BeaconSockets,
-    pub pairs: Arc<Pairs>,
+    pub receiver: BeaconReceiver,
+}
+
+pub(super) enum BeaconReceiver {
+    Kernel(Arc<Pairs>),
+    StandIn(Arc<dyn BeaconSource>),
+}
+
+impl Tunnel {
+    fn has_taken_over(&self) -> bool {
+        !matches!(&self.receiver, BeaconReceiver::Kernel(pairs) if !pairs.have_taken_over())
+    }
 }
 
 /// The choice of one vNIC within one epoch. Directors are named by their cells.
@@ -66,13 +74,15 @@ pub(super) struct Changes {
     pub ways: bool,
     /// A vNIC has another director or another datapath.
     pub courses: bool,
+    /// Beacons are missing on a slow path, which the prober must examine.
+    pub beacons: bool,
 }
 
 impl Steering {
     pub fn new(config: &RailsConfig, choose: Choose, tunnel: Option<Tunnel>, shared: &Shared) -> Self {
         let now = shared.clock.now();
         let (hearings, courses) = Default::default();
-        let trusted_until = if tunnel.as_ref().is_none_or(|it| it.pairs.have_taken_over()) { 0 } else { now + LATELY };
+        let trusted_until = if tunnel.as_ref().is_none_or(Tunnel::has_taken_over) { 0 } else { now + LATELY };
         Self {
             choose,
             tempo: Arc::clone(&shared.tempo),
@@ -96,23 +106,42 @@ impl Steering {
 
     /// Until then the programs of an earlier agent carry. They would refuse what a director sends after a word of this one.
     pub fn is_in_force(&self) -> bool {
-        self.tunnel.as_ref().is_none_or(|it| it.pairs.have_taken_over())
+        self.tunnel.as_ref().is_none_or(Tunnel::has_taken_over)
     }
 
     pub fn deadline(&self) -> Option<Nanos> {
         self.next_look
     }
 
-    pub fn is_due(&self, table: &Forwarding, now: Nanos) -> bool {
-        self.next_look.is_some_and(|it| now >= it) || self.tunnel.is_none() && self.hellos != digest_of_hellos(table)
+    pub fn watches_beacons(&self) -> bool {
+        self.tunnel.is_some() && self.next_look.is_some()
     }
 
-    /// A server without vNICs sends no beacons, so its directors send none to it.
+    pub fn is_due(&self, table: &Forwarding, now: Nanos) -> bool {
+        self.next_look.is_some_and(|it| now >= it)
+            || match self.tunnel {
+                None => self.hellos != digest_of_hellos(table),
+                Some(_) => self.stand_in().is_some() || self.next_look.is_none() && table.peers.slow_interval() != 0,
+            }
+    }
+
+    fn stand_in(&self) -> Option<&dyn BeaconSource> {
+        match &self.tunnel.as_ref()?.receiver {
+            BeaconReceiver::Kernel(_) => None,
+            BeaconReceiver::StandIn(source) => Some(&**source),
+        }
+    }
+
+    /// A server without vNICs sends no beacons, so its directors send none to it. Slow paths always need them.
     pub fn look(&mut self, table: &Forwarding, now: Nanos) -> Changes {
         self.hellos = digest_of_hellos(table);
-        if table.adapters().is_empty() && now >= self.trusted_until {
+        let is_slow = table.peers.slow_interval() != 0;
+        if table.adapters().is_empty() && now >= self.trusted_until && !is_slow {
             self.next_look = None;
             return Changes::default();
+        }
+        if let Some(source) = self.stand_in() {
+            beacon_watch::copy_from(source, &table.peers, now);
         }
         let (ways, fell_silent) = self.listen(table, now);
         if fell_silent || now >= self.next_beacon {
@@ -126,15 +155,20 @@ impl Steering {
                 && self.courses.values().all(|it| it.chosen == it.home && it.before.is_none() && is_heard(it.home));
         }
         self.next_look = self.plan_look(now);
-        Changes { ways: ways || courses, courses }
+        let has_gap = |director| Rail::ALL.into_iter().any(|rail| Watch::of_director(director, rail, now).has_gap);
+        let beacons = is_slow && (ways || fell_silent || table.peers.entries().iter().any(|entry| has_gap(entry)));
+        Changes { ways: ways || courses, courses, beacons }
     }
 
     fn plan_look(&self, now: Nanos) -> Option<Nanos> {
-        // Only a look notices that a director's beacons have returned.
-        let poll = (self.tunnel.is_some() || !self.at_rest).then(|| now + self.tempo.poll_interval());
+        // Only a look notices that a director's beacons have stopped or returned, unless a stand-in reports that.
+        let polls = self.stand_in().is_none();
+        let poll = (polls && (self.tunnel.is_some() || !self.at_rest)).then(|| now + self.tempo.poll_interval());
+        let silences = self.hearings.values().filter_map(Hearing::next_look);
+        let silences = silences.filter(|time| polls || *time <= now + CONFIRM_AFTER);
         let beacon = self.tunnel.is_some().then_some(self.next_beacon);
         let overlaps = self.courses.values().filter_map(|course| Some(course.before?.1)).filter(|end| now < *end);
-        self.hearings.values().filter_map(Hearing::next_look).chain(overlaps).chain(poll).chain(beacon).min()
+        silences.chain(overlaps).chain(poll).chain(beacon).min()
     }
 
     /// The place in the table of the director that the vNIC sends by.
@@ -175,7 +209,7 @@ impl Steering {
                     lacks_lease: path.lacks_lease.load(Relaxed),
                     tunnel: path.tunnel(),
                     beacon: cell.heard_any(rail),
-                    interval: beacon_interval_of(path),
+                    interval: director_interval(peer, rail),
                 }
             };
             match self.tunnel {
@@ -190,12 +224,12 @@ impl Steering {
     }
 
     fn send_beacons(&mut self, table: &Forwarding, now: Nanos) {
-        self.next_beacon = now + BEACON_EVERY;
+        self.next_beacon = now + SERVER_BEACON_INTERVAL;
         let Some(Tunnel { sockets, .. }) = &mut self.tunnel else { return };
         sockets.open();
         for (peer, cell) in table.peers.entries().iter().filter_map(|it| Some((it, it.cell.as_ref()?))) {
             for rail in Rail::ALL.into_iter().filter(|it| !peer.paths[it.index()].dormant.load(Relaxed)) {
-                let patience = MISSED_BEACONS * beacon_interval_of(&peer.paths[rail.index()]);
+                let patience = MISSED_BEACONS * multicast_interval(peer, rail);
                 let by_group = now < cell.heard(rail, Beacon::Multicast) + patience;
                 sockets.send(
                     rail,
@@ -283,10 +317,6 @@ impl Steering {
 fn digest_of_hellos(table: &Forwarding) -> u64 {
     let states = table.peers.entries().iter().map(|it| it.prompt_rails().unwrap_or(4 + u8::from(it.is_reachable())));
     states.fold(0, |digest, it| digest << 3 | u64::from(it))
-}
-
-fn beacon_interval_of(path: &PathCell) -> Nanos {
-    path.beacon_interval.load(Relaxed).max(SHORTEST_BEACON_INTERVAL) * path.patience_factor()
 }
 
 fn slot(table: &Forwarding, director: u32) -> u32 {

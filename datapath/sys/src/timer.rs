@@ -20,7 +20,7 @@ impl TimerFd {
         Ok(timer)
     }
 
-    /// Restarts the timer with a new interval.
+    /// Restarts the timer with a new interval. Zero stops it.
     pub fn set(&self, interval: Duration) -> io::Result<()> {
         let period = Timespec { tv_sec: interval.as_secs() as i64, tv_nsec: interval.subsec_nanos().into() };
         timerfd_settime(&self.fd, TimerfdTimerFlags::empty(), &Itimerspec { it_interval: period, it_value: period })?;

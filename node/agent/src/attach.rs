@@ -12,21 +12,21 @@ use tokio_stream::StreamExt;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::Code;
 use twinrail_common::clock;
-use twinrail_common::link::{Identity, LONGEST_RETRY, Links, PathTable, broken_connection, path_ended};
+use twinrail_common::link::{Identity, LONGEST_RETRY, Links, broken_connection, path_ended};
 use twinrail_common::telemetry::log_throttle::LogThrottle;
 use twinrail_datapath::Machine;
 use twinrail_proto::domain::{Name, Rail};
-use twinrail_proto::grpc::convert::write_path_quality;
 use twinrail_proto::grpc::internal::v1::agent_message::Message;
 use twinrail_proto::grpc::internal::v1::agent_service_client::AgentServiceClient;
 use twinrail_proto::grpc::internal::v1::{
-    AgentMessage, AttachRequest, DirectorMessage, HeldAdapter, PathReport, ServerLeaseRequest, path_report,
+    AgentMessage, AttachRequest, DirectorMessage, HeldAdapter, ServerLeaseRequest,
 };
 
 use super::application;
 use super::copy::CopyMark;
 use super::followed::Followed;
 use super::inspector::Inspector;
+use super::path_reports::PathReporter;
 
 /// The wait before a director that refused or failed is tried again.
 const RETRY: Duration = Duration::from_millis(500);
@@ -145,6 +145,7 @@ async fn attach_once(attacher: &Attacher, director: &Name, untried: Rail) -> Opt
     tracing::info!(%director, %rail, "attached to the director");
     attacher.sessions.lock().insert(director.clone(), Ok(()));
     let mut inspections = JoinSet::new();
+    let mut reporter = PathReporter::default();
     let mut said = attacher.said.clone();
     let mut paths = attacher.links.paths().clone();
     let mut permit_requests = attacher.applications.permits.requests();
@@ -183,8 +184,10 @@ async fn attach_once(attacher: &Attacher, director: &Name, untried: Rail) -> Opt
                 }
             }
             Ok(()) = paths.changed() => {
-                let report = path_report(&paths.borrow_and_update(), &attacher.followed);
-                sender.send(report).await.ok()?;
+                let report = reporter.report(&paths.borrow_and_update(), attacher.followed.get(clock::now()), clock::now());
+                if let Some(report) = report {
+                    sender.send(AgentMessage { message: Some(Message::Paths(report)) }).await.ok()?;
+                }
             }
             () = &mut lost => return drop_channel(attacher, director, rail),
         }
@@ -202,20 +205,4 @@ async fn mark(attacher: &Attacher, copy: bool) {
 fn drop_channel(attacher: &Attacher, director: &Name, rail: Rail) -> Option<tonic::Status> {
     attacher.links.forget(director, rail);
     None
-}
-
-fn path_report(path_table: &PathTable, followed: &Followed) -> AgentMessage {
-    let paths = path_table.iter().filter_map(|state| match &state.peer {
-        Machine::Director(name) => Some(path_report::Path {
-            director: name.to_string(),
-            rail: state.rail.index() as u32,
-            up: state.up,
-            quality: state.quality.filter(|_| state.up).map(write_path_quality),
-        }),
-        Machine::Server(_) => None,
-    });
-    let (followed_revision, followed_epoch) = followed.get(clock::now());
-    AgentMessage {
-        message: Some(Message::Paths(PathReport { paths: paths.collect(), followed_revision, followed_epoch })),
-    }
 }

@@ -27,6 +27,7 @@ mod keys;
 mod memory;
 mod message_error;
 mod nics;
+mod path_reports;
 mod run;
 mod state_dir;
 pub mod status;

@@ -19,6 +19,10 @@ impl Rail {
     pub fn index(self) -> usize {
         self as usize
     }
+
+    pub fn other(self) -> Self {
+        Self::ALL[1 - self.index()]
+    }
 }
 
 impl std::fmt::Display for Rail {

@@ -1,9 +1,11 @@
 use super::{Incarnation, ParseError, be16, be32, be64, require};
 use crate::domain::PacketCounts;
 
-pub const HELLO_LENGTH: usize = 52;
-/// Up to release 0.4, a hello had no counts.
+pub const HELLO_LENGTH: usize = 54;
+/// Up to release 0.4, a hello had no counts and no pacing.
 pub const SHORTEST_HELLO: usize = 48;
+/// The unit of the intervals in [`Pacing`], which take one byte each.
+pub const PACING_STEP_NS: u64 = 4_000_000;
 
 const GOING: u16 = 1;
 const DIRECTOR: u16 = 2;
@@ -19,6 +21,9 @@ const PACED_BEACONS: u16 = 512;
 const COUNTS: u16 = 1024;
 const FOLLOWS_PROBE: u16 = 2048;
 const LACKS_LEASE: u16 = 4096;
+const ASKS: u16 = 8192;
+const OTHER_RAIL_DOWN: u16 = 16384;
+const SUSPECTS_LOSS: u16 = 32768;
 
 /// What the sender of a hello says of the tunnel in which kernels carry frames, on this path.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -31,11 +36,26 @@ pub enum Tunnel {
     Hears,
 }
 
+/// How a director and a server agree on fewer hellos than are configured.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Pacing {
+    /// The longest interval that the sender accepts on this path; 0: only the configured one.
+    pub accepted_ns: u64,
+    /// The sender's next hello follows within this time; 0: within its configured interval.
+    pub promised_ns: u64,
+    /// The receiver is to answer at once.
+    pub asks: bool,
+    /// The sender's path to the receiver on the other rail is down.
+    pub other_rail_down: bool,
+    /// The sender has seen signs of packet loss on this path.
+    pub suspects_loss: bool,
+}
+
 /// A sign of life on one path, and what the sender knows of the other direction.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Hello {
     pub sequence: u32,
-    /// How often the sender says hello.
+    /// The sender's configured hello interval.
     pub interval_us: u32,
     /// The incarnation of the receiver that the sender hears on this path now; None: it does not hear it. More than a
     /// bit, so that a process just restarted is not told that its predecessor was heard.
@@ -69,6 +89,8 @@ pub struct Hello {
     pub follows_probe: bool,
     /// The sender is a director that may not forward now, with either datapath.
     pub lacks_lease: bool,
+    /// Its intervals are sent only with `counts`.
+    pub pacing: Pacing,
 }
 
 impl Hello {
@@ -93,6 +115,9 @@ impl Hello {
             (COUNTS, self.counts.is_some()),
             (FOLLOWS_PROBE, self.follows_probe),
             (LACKS_LEASE, self.lacks_lease),
+            (ASKS, self.pacing.asks),
+            (OTHER_RAIL_DOWN, self.pacing.other_rail_down),
+            (SUSPECTS_LOSS, self.pacing.suspects_loss),
         ];
         let flags = flags.into_iter().filter(|it| it.1).fold(tunnel, |all, it| all | it.0);
         bytes[8..10].copy_from_slice(&flags.to_be_bytes());
@@ -106,6 +131,9 @@ impl Hello {
         let counts = self.counts.unwrap_or_default();
         bytes[48..50].copy_from_slice(&counts.received.to_be_bytes());
         bytes[50..52].copy_from_slice(&counts.lost.to_be_bytes());
+        let steps = |interval_ns: u64| u8::try_from(interval_ns / PACING_STEP_NS).unwrap_or(u8::MAX);
+        bytes[52] = steps(self.pacing.accepted_ns);
+        bytes[53] = steps(self.pacing.promised_ns);
         bytes
     }
 
@@ -116,6 +144,7 @@ impl Hello {
         if has_counts {
             require("a hello", body, HELLO_LENGTH)?;
         }
+        let interval_ns = |at: usize| if has_counts { u64::from(body[at]) * PACING_STEP_NS } else { 0 };
         Ok(Self {
             grant_kbps: (be16(body, 8) & GRANTS != 0).then(|| be32(body, 0)),
             forwards: (be16(body, 8) & STANDS_BY != 0).then(|| be16(body, 8) & FORWARDS != 0),
@@ -139,6 +168,13 @@ impl Hello {
             counts: has_counts.then(|| PacketCounts { received: be16(body, 48), lost: be16(body, 50) }),
             follows_probe: be16(body, 8) & FOLLOWS_PROBE != 0,
             lacks_lease: be16(body, 8) & LACKS_LEASE != 0,
+            pacing: Pacing {
+                accepted_ns: interval_ns(52),
+                promised_ns: interval_ns(53),
+                asks: be16(body, 8) & ASKS != 0,
+                other_rail_down: be16(body, 8) & OTHER_RAIL_DOWN != 0,
+                suspects_loss: be16(body, 8) & SUSPECTS_LOSS != 0,
+            },
         })
     }
 }

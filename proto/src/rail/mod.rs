@@ -39,7 +39,7 @@ pub use ethernet::{ETHERNET_HEADER_LENGTH, EthernetHeader, MacBytes, TAG_LENGTH,
 pub use fragment::{FRAGMENT_HEADER_LENGTH, Fragment, MAX_FRAGMENTS};
 pub use frames::{Choice, MAX_BODY, RECORD_HEADER_LENGTH, Record, RecordHeader, next_record};
 pub use header::{ClusterTag, HEADER_LENGTH, Header, Incarnation, Kind, MAGIC, VERSION};
-pub use hello::{HELLO_LENGTH, Hello, SHORTEST_HELLO, Tunnel};
+pub use hello::{HELLO_LENGTH, Hello, PACING_STEP_NS, Pacing, SHORTEST_HELLO, Tunnel};
 pub use offload::{OFFLOAD_LENGTH, OffloadHeader, Segmentation};
 
 /// The largest message: a header, an authentication tag and one record of a frame as large as segmentation offload

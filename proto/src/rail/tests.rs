@@ -241,11 +241,14 @@ proptest! {
     }
 
     #[test]
-    fn hellos_come_back(sequence: u32, grant_kbps: Option<u32>, interval_us: u32, hears: u64, going: bool, director: bool, sent: u64, echo: u64, held_us: u32, receives: u32, probed: Option<u16>, udp_super_frames: bool, forwards: Option<bool>, paced_beacons: bool, counts: Option<(u16, u16)>, follows_probe: bool, lacks_lease: bool) {
+    fn hellos_come_back(sequence: u32, grant_kbps: Option<u32>, interval_us: u32, hears: u64, going: bool, director: bool, sent: u64, echo: u64, held_us: u32, receives: u32, probed: Option<u16>, udp_super_frames: bool, forwards: Option<bool>, paced_beacons: bool, counts: Option<(u16, u16)>, follows_probe: bool, lacks_lease: bool, pacing: ([u8; 2], [bool; 3])) {
+        let (steps, [asks, other_rail_down, suspects_loss]) = pacing;
+        let [accepted_ns, promised_ns] = steps.map(|steps| counts.map_or(0, |_| u64::from(steps) * PACING_STEP_NS));
+        let pacing = Pacing { accepted_ns, promised_ns, asks, other_rail_down, suspects_loss };
         let counts = counts.map(|(received, lost)| crate::domain::PacketCounts { received, lost });
         let hears = Incarnation::from_wire(hears);
         let tunnel = [Tunnel::Absent, Tunnel::Deaf, Tunnel::Hears][sequence as usize % 3];
-        let hello = Hello { sequence, grant_kbps, interval_us, hears, going, director, tunnel, sent, echo, held_us, receives, probed, udp_super_frames, forwards, paced_beacons, counts, follows_probe, lacks_lease };
+        let hello = Hello { sequence, grant_kbps, interval_us, hears, going, director, tunnel, sent, echo, held_us, receives, probed, udp_super_frames, forwards, paced_beacons, counts, follows_probe, lacks_lease, pacing };
         prop_assert_eq!(Hello::parse(&hello.encode()), Ok(hello));
         prop_assert_eq!(Hello::parse(&hello.encode()[..SHORTEST_HELLO]).ok(), counts.is_none().then_some(hello));
     }

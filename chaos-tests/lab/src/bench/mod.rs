@@ -12,7 +12,7 @@ mod planned;
 mod portals;
 mod qos;
 mod receipts;
-mod table;
+pub mod table;
 pub mod vhba;
 
 use anyhow::Result;

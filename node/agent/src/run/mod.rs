@@ -207,12 +207,10 @@ async fn run_until_told(
                     runner.publish();
                 }
             }
-            _ = look_at_ways.tick() => {
+            _ = look_at_ways.tick(), if uses_kernel_devices => {
                 runner.rails = route_check::check(config.rails.addresses(), &runner.directors);
                 runner.rail_speeds.update(RailSpeeds::read(config.rails.addresses()));
-                if uses_kernel_devices {
-                    runner.own_devices = nics::own_devices(&runner.learnt.has);
-                }
+                runner.own_devices = nics::own_devices(&runner.learnt.has);
                 runner.report_network();
             }
             Some(reply) = status_requests.recv() => drop(reply.send(runner.status(&config))),

@@ -202,6 +202,8 @@ pub struct Trial {
     pub flight_recorder: Option<PathBuf>,
     /// A director that takes a vHBA over does not reset its LUNs: for proving that the tests notice. It loses data.
     skip_fence: bool,
+    /// A director paces its hellos as if it had at least this number of servers.
+    pub assumed_servers: usize,
 }
 
 impl Trial {

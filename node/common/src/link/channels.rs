@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
+use tokio::runtime::Handle;
 use tonic::metadata::{Ascii, MetadataValue};
 use tonic::transport::{Channel, Endpoint};
 use tonic::{Code, Request, Status};
@@ -78,6 +79,8 @@ struct Inner {
     preferred: Rail,
     dial: Dial,
     throttle: LogThrottle,
+    /// Serves the connections, whichever runtime makes the first call.
+    runtime: Handle,
 }
 
 struct Peer {
@@ -90,7 +93,7 @@ struct Peer {
 impl Links {
     pub fn new(paths: PathWatch, preferred: Rail, dial: Dial) -> Self {
         let (peers, throttle) = (Mutex::default(), LogThrottle::default());
-        Self { inner: Arc::new(Inner { paths, peers, preferred, dial, throttle }) }
+        Self { inner: Arc::new(Inner { paths, peers, preferred, dial, throttle, runtime: Handle::current() }) }
     }
 
     /// Replaces the set of known directors; channels to unchanged addresses stay.
@@ -193,11 +196,8 @@ impl Links {
     }
 
     fn rails_to(&self, peer: &Name) -> Vec<Rail> {
-        let preferred = match self.inner.peers.lock().get(peer).and_then(|peer| peer.timed_out) {
-            Some(Rail::A) => Rail::B,
-            Some(Rail::B) => Rail::A,
-            None => self.inner.preferred,
-        };
+        let timed_out = self.inner.peers.lock().get(peer).and_then(|peer| peer.timed_out);
+        let preferred = timed_out.map_or(self.inner.preferred, Rail::other);
         self.inner.paths.borrow().rails_up(&Machine::Director(peer.clone()), preferred)
     }
 
@@ -205,6 +205,7 @@ impl Links {
         let mut peers = self.inner.peers.lock();
         let peer = peers.get_mut(name).ok_or_else(|| LinkError::Unknown(name.clone()))?;
         let address = SocketAddr::new(peer.rails.on(rail), INTERNAL_PORT);
+        let _entered = self.inner.runtime.enter();
         let slot = &mut peer.channels[rail.index()];
         Ok(slot.get_or_insert_with(|| connect(address, &self.inner.dial)).clone())
     }
@@ -246,6 +247,7 @@ mod tests {
             since_ns: 1,
             last_heard_ns: 1,
             round_trip_ns: None,
+            slow_interval_ns: 0,
             low_mtu: None,
             goodbye: false,
             refused_ns: None,

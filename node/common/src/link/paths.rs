@@ -37,11 +37,8 @@ impl PathTable {
 
     /// The rails on which the peer is reached. The better one for control traffic is first, or else `preferred`.
     pub fn rails_up(&self, peer: &Machine, preferred: Rail) -> Vec<Rail> {
-        let other = match preferred {
-            Rail::A => Rail::B,
-            Rail::B => Rail::A,
-        };
-        let mut rails: Vec<Rail> = [preferred, other].into_iter().filter(|&rail| self.up(peer, rail)).collect();
+        let mut rails: Vec<Rail> =
+            [preferred, preferred.other()].into_iter().filter(|&rail| self.up(peer, rail)).collect();
         rails.sort_by_key(|&rail| self.paths.get(&(peer.clone(), rail)).map(|path| grades(path).for_control()));
         rails
     }

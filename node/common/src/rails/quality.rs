@@ -10,6 +10,9 @@ use twinrail_failover::Moment;
 use twinrail_failover::quality::{PROBES_PER_LEASE, RailPaths, Sample, TcpPort};
 use twinrail_proto::domain::{PacketCounts, PathGrades, Rail, RailAddresses};
 
+/// In a large cluster, a server's routine test connections are as rare as this number of hellos.
+const SLOW_HELLOS_PER_PROBE: u32 = 2;
+
 pub struct RailMonitor {
     own: RailAddresses,
     ports: &'static [TcpPort],
@@ -34,16 +37,19 @@ impl RailMonitor {
     /// Call this no sooner than one [`TICK`](twinrail_failover::quality::TICK) after the last call. Returns whether a
     /// grade has changed.
     pub fn tick(&mut self, peers: &[PeerPaths], lease: Duration, now: Moment) -> bool {
+        let is_director = |paths: &&PeerPaths| matches!(paths.machine(), Machine::Director(_));
         let is_routine_due = now >= self.routine_at;
         if is_routine_due {
-            self.routine_at = now + lease / PROBES_PER_LEASE;
+            let slow_interval =
+                peers.iter().filter(is_director).map(PeerPaths::slow_interval).max().unwrap_or_default();
+            self.routine_at = now + (lease / PROBES_PER_LEASE).max(slow_interval * SLOW_HELLOS_PER_PROBE);
         }
         let mut known = std::mem::take(&mut self.peers);
         let mut has_changed = false;
         for paths in peers {
             let mut peer = known.remove(paths.machine()).unwrap_or_default();
             has_changed |= peer.grade(paths, now);
-            if matches!(paths.machine(), Machine::Director(_)) {
+            if is_director(&paths) {
                 self.probe(&mut peer, paths.addresses(), is_routine_due, now);
             }
             self.peers.insert(paths.machine().clone(), peer);

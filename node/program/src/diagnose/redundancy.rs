@@ -10,8 +10,8 @@ use super::cluster::{ask, items, short_name};
 use super::findings::Findings;
 use super::findings::Status::{Error, Warning};
 
-/// With a shorter hello interval for each server, a director exchanges more than 2,000 hellos a second on each rail.
-/// docs/planning.md has the reasoning.
+/// With a shorter hello interval for each server, a director without the kernel datapath exchanges more than 2,000
+/// hellos a second on each rail. docs/planning.md has the reasoning.
 const INTERVAL_PER_SERVER: Duration = Duration::from_micros(500);
 const MAX_NAMES: usize = 5;
 
@@ -85,8 +85,14 @@ impl Cluster {
     fn timeouts(&self) -> Option<String> {
         let servers: u32 = items(&self.status["serverCounts"]).iter().map(|count| number(&count["servers"])).sum();
         let interval = duration(&self.status["timing"]["helloInterval"]);
-        (interval < INTERVAL_PER_SERVER * servers)
-            .then(|| format!("a hello interval of {interval:?} is short for {servers} servers: see docs/planning.md"))
+        let has_kernel = |director: &Value| director["carrier"]["kind"] == "CARRIER_KIND_KERNEL";
+        let mut running = items(&self.status["directors"]).iter().filter(|director| director["alive"] == true);
+        (interval < INTERVAL_PER_SERVER * servers && !running.all(has_kernel)).then(|| {
+            format!(
+                "a hello interval of {interval:?} is short for {servers} servers on the user-space datapath: see \
+                 docs/planning.md"
+            )
+        })
     }
 
     fn uplinks(&self) -> Vec<String> {
@@ -200,11 +206,13 @@ mod tests {
     }
 
     #[test]
-    fn the_default_timeouts_suit_twenty_servers() {
+    fn the_default_timeouts_suit_twenty_servers_in_user_space_and_any_number_in_the_kernel() {
         assert_eq!(warnings(status(19), json!([])), [""; 0]);
-        let expected =
-            "WARNING  timeouts        a hello interval of 10ms is short for 21 servers: see docs/planning.md";
-        assert_eq!(warnings(status(20), json!([])), [expected]);
+        let found = warnings(status(20), json!([]));
+        assert!(matches!(&found[..], [line] if line.contains("10ms is short for 21 servers")), "{found:?}");
+        let mut status = status(999);
+        (0..2).for_each(|index| status["directors"][index]["carrier"] = json!({ "kind": "CARRIER_KIND_KERNEL" }));
+        assert_eq!(warnings(status, json!([])), [""; 0]);
     }
 
     #[test]

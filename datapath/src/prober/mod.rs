@@ -1,5 +1,7 @@
 //! The prober, which sends and evaluates hellos on every path. It runs in the thread that receives from the rails.
 
+mod sending;
+
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -17,20 +19,15 @@ use crate::head::Head;
 use crate::kernel::{Cell, KernelDatapath, LATELY, beacon_interval};
 use crate::liveness::{Change, Liveness};
 use crate::outbox::Outbox;
+use crate::pacing::{Doubt, Schedule};
 use crate::parts::Shared;
 use crate::path_loss::PathLoss;
 use crate::path_mtu::{PathMtu, SMALLEST_DATAGRAM};
-use crate::peer::{PathCell, PeerEntry, PeerTable, TUNNEL_HEADER, TunnelState};
+use crate::peer::{Machine, PathCell, PeerEntry, PeerTable, TUNNEL_HEADER, TunnelState};
 use crate::qos::OwnGrants;
 use crate::rail::{Nanos, Outgoing, RailSender, udp};
 use crate::tempo::SharedTempo;
-
-/// Each hello to a machine that is off makes the kernel broadcast for its address, so hellos back off after this
-/// silence. A path recovers from a shorter outage without delay.
-const BACK_OFF_AFTER: Nanos = 5_000_000_000;
-
-/// The interval of hellos after they have backed off.
-pub const DORMANT_HELLO_INTERVAL: Duration = Duration::from_secs(1);
+use sending::{Purpose, Round};
 
 /// Of any vNIC: an MTU of 9000, its header and a tag.
 const LONGEST_FRAME: u32 = 9018;
@@ -44,6 +41,9 @@ const FRAMES_COUNT_FOR: Nanos = 1_000_000_000;
 
 /// The gap that an overflow leaves is seen only with a later hello.
 const OVERLOAD_HELLOS: Nanos = 3;
+
+/// Between the hellos to neighbouring servers. It is prime, so that they spread over any interval.
+const PHASE_STEP: Nanos = 618_033_989;
 
 pub(crate) struct Prober {
     header: Header,
@@ -63,6 +63,13 @@ pub(crate) struct Prober {
     kernel: Option<(Arc<KernelDatapath>, Cell)>,
     /// When the rails' MTUs are looked at next, and what they were.
     mtus: (Nanos, [Option<u32>; 2]),
+    has_beacon_source: bool,
+    /// The number of servers for which a director's budget must suffice, and the least that it assumes.
+    servers: usize,
+    assumed_servers: usize,
+    round: Round,
+    /// A path has gone up or down since [`Self::take_change`].
+    has_changed: bool,
 }
 
 struct Peer {
@@ -75,24 +82,8 @@ struct Peer {
     overdue_after: [Option<Nanos>; 2],
     mtus: [PathMtu; 2],
     losses: [PathLoss; 2],
-    backoffs: [Backoff; 2],
-}
-
-/// The schedule of hellos on one path. Any sign that the peer's machine is on resets it to the default.
-#[derive(Default)]
-struct Backoff {
-    unanswered_since: Option<Nanos>,
-    next: Option<Nanos>,
-}
-
-impl Backoff {
-    fn is_due(&mut self, now: Nanos) -> bool {
-        let due = self.next.is_none_or(|it| now >= it);
-        if due && now >= *self.unanswered_since.get_or_insert(now) + BACK_OFF_AFTER {
-            self.next = Some(now + DORMANT_HELLO_INTERVAL.as_nanos() as Nanos);
-        }
-        due
-    }
+    schedules: [Schedule; 2],
+    doubts: [Doubt; 2],
 }
 
 impl Prober {
@@ -115,6 +106,11 @@ impl Prober {
             events,
             kernel,
             mtus: Default::default(),
+            has_beacon_source: shared.beacon_source.is_some(),
+            servers: 0,
+            assumed_servers: shared.assumed_servers,
+            round: Round::default(),
+            has_changed: false,
         }
     }
 
@@ -129,17 +125,26 @@ impl Prober {
         let known = std::mem::take(&mut self.entries).into_iter().zip(std::mem::take(&mut self.peers));
         let mut known: BTreeMap<*const [PathCell; 2], Peer> =
             known.map(|(entry, peer)| (Arc::as_ptr(&entry.paths), peer)).collect();
-        let new = || Peer {
+        // A server sends all its hellos together, and so wakes up only once.
+        let step = if self.role == Role::Director { PHASE_STEP } else { 0 };
+        let phase = |index: usize| self.header.incarnation.get().wrapping_add(index as Nanos * step);
+        let new = |index| Peer {
             paths: [self.new_path(), self.new_path()],
             process: None,
             trusted_at: [0; 2],
             overdue_after: [None; 2],
             mtus: Default::default(),
             losses: Default::default(),
-            backoffs: Default::default(),
+            schedules: Rail::ALL.map(|_| Schedule::new(phase(index))),
+            doubts: Default::default(),
         };
-        self.peers =
-            peers.entries().iter().map(|it| known.remove(&Arc::as_ptr(&it.paths)).unwrap_or_else(new)).collect();
+        let peer = |(index, entry): (usize, &Arc<PeerEntry>)| {
+            known.remove(&Arc::as_ptr(&entry.paths)).unwrap_or_else(|| new(index))
+        };
+        self.peers = peers.entries().iter().enumerate().map(peer).collect();
+        let servers = peers.entries().iter().filter(|entry| matches!(entry.machine, Machine::Server(_)));
+        self.servers = servers.count().max(self.assumed_servers);
+        self.round.due_at = vec![0; self.peers.len()];
         self.entries = peers.entries().to_vec();
         // A restarted agent uses the tunnel before the first hello.
         let own = outbox.sender(Rail::A).limit().min(outbox.sender(Rail::B).limit());
@@ -148,7 +153,13 @@ impl Prober {
 
     /// A packet came from the peer's address. It need not be authentic: a restarted peer needs a hello to start a session.
     pub fn on_packet(&mut self, peer: u32, rail: Rail) {
-        self.peers[peer as usize].backoffs[rail.index()] = Backoff::default();
+        self.peers[peer as usize].schedules[rail.index()].on_packet();
+        self.round.due_at[peer as usize] = 0;
+    }
+
+    /// A hello was not authentic, as the first of a restarted peer never is.
+    pub fn on_rejected(&mut self, peer: u32, rail: Rail) {
+        self.peers[peer as usize].schedules[rail.index()].prompt();
     }
 
     pub fn on_probe(&mut self, peer: u32, rail: Rail, size: usize, now: Nanos) {
@@ -167,6 +178,7 @@ impl Prober {
         let path = &mut known.paths[rail.index()];
         if path.hears() == Some(from) && now < known.trusted_at[rail.index()] + FRAMES_COUNT_FOR {
             path.on_message(from, now);
+            known.doubts[rail.index()].settle();
         }
     }
 
@@ -174,6 +186,7 @@ impl Prober {
     pub fn on_message(&mut self, peer: u32, rail: Rail, from: Incarnation, now: Nanos) {
         let known = &mut self.peers[peer as usize];
         known.trusted_at[rail.index()] = now;
+        known.doubts[rail.index()].settle();
         if known.process.replace(from).is_some_and(|it| it != from) {
             known.losses.iter_mut().for_each(PathLoss::on_restart);
             (self.events)(Event::Restarted { peer: self.entries[peer as usize].machine.clone() });
@@ -196,9 +209,12 @@ impl Prober {
         }
         let interval = u64::from(hello.interval_us) * 1_000;
         let factor = self.entries[peer as usize].paths[rail.index()].patience_factor();
-        path.set_patience(factor * self.tempo.patience(interval));
+        path.set_patience(factor * self.tempo.patience(interval.max(hello.pacing.promised_ns)));
         let change = path.on_hello(hello, now);
-        if change == Some(Change::Up) {
+        self.peers[peer as usize].schedules[rail.index()].on_hello(hello.pacing.accepted_ns);
+        // A refresh waits for the kernel's network configuration lock, and hundreds of slow paths may come up together.
+        // Their machines have the kernel datapath, so `read_mtus` notices a change.
+        if change == Some(Change::Up) && self.slow_interval(peer, rail) == 0 {
             outbox.sender(rail).refresh();
         }
         self.probe(peer, rail, hello, (arena, outbox), now);
@@ -222,6 +238,29 @@ impl Prober {
         });
         self.measure(peer, rail, hello, now);
         self.apply(peer, rail, change, now);
+        self.follow_pacing(peer, rail, hello, now);
+        if hello.pacing.asks {
+            self.say_hello((arena, outbox), peer, rail, Purpose::Inform, now);
+        }
+    }
+
+    fn follow_pacing(&mut self, peer: u32, rail: Rail, hello: &Hello, now: Nanos) {
+        let known = &mut self.peers[peer as usize];
+        if hello.hears != Some(self.header.incarnation) && !hello.pacing.asks {
+            known.schedules[rail.index()].prompt();
+        }
+        if self.role == Role::Server {
+            let cell = &self.entries[peer as usize].paths[rail.index()];
+            cell.slow_interval.store(hello.pacing.promised_ns, Relaxed);
+            return;
+        }
+        // The report may be older than the other path's return, so that path is asked.
+        if hello.pacing.other_rail_down {
+            known.doubts[rail.other().index()].raise();
+        }
+        if hello.pacing.suspects_loss {
+            known.losses[rail.index()].suspect(now);
+        }
     }
 
     fn measure(&mut self, peer: u32, rail: Rail, hello: &Hello, now: Nanos) {
@@ -243,6 +282,7 @@ impl Prober {
     fn probe(&mut self, peer: u32, rail: Rail, hello: &Hello, (arena, outbox): (&mut Arena, &mut Outbox), now: Nanos) {
         let (known, entry) = (&mut self.peers[peer as usize], &self.entries[peer as usize]);
         let (mtu, to, sender) = (&mut known.mtus[rail.index()], entry.addresses.on(rail), outbox.sender(rail));
+        mtu.set_slow_interval(hello.pacing.promised_ns);
         let limit = sender.limit().min(hello.receives.max(SMALLEST_DATAGRAM));
         match hello.probed {
             Some(reported) if known.paths[rail.index()].is_up() => {
@@ -271,21 +311,14 @@ impl Prober {
         self.apply(peer, rail, change, now);
     }
 
-    /// The interval is over: judges every path, and says hello on it. `judge`: everything that had come was seen.
-    pub fn tick(&mut self, arena: &mut Arena, outbox: &mut Outbox, judge: bool, now: Nanos) {
-        self.read_mtus(outbox, now);
-        for peer in 0..self.peers.len() as u32 {
-            for rail in Rail::ALL {
-                if judge {
-                    let change = self.peers[peer as usize].paths[rail.index()].on_tick(now);
-                    self.apply(peer, rail, change, now);
-                }
-                self.publish(peer, rail);
-                if self.peers[peer as usize].backoffs[rail.index()].is_due(now) {
-                    self.say_hello(arena, outbox, peer, rail, false, now);
-                }
-            }
-        }
+    /// Until when a server's thread needs no ticks, because its paths are slow and nothing is in doubt.
+    pub fn rests_until(&self) -> Option<Nanos> {
+        self.round.rests_until
+    }
+
+    /// Whether a path has gone up or down since the last call.
+    pub fn take_change(&mut self) -> bool {
+        std::mem::take(&mut self.has_changed)
     }
 
     /// Updates [`PathCell::prompt`], and returns whether it has changed for any path. With a `backlog`, silence proves nothing.
@@ -302,15 +335,6 @@ impl Prober {
         changed
     }
 
-    /// Tells every peer that this machine stops, so that nobody waits for the missed hellos.
-    pub fn say_goodbye(&mut self, arena: &mut Arena, outbox: &mut Outbox, now: Nanos) {
-        for peer in 0..self.peers.len() as u32 {
-            for rail in Rail::ALL {
-                self.say_hello(arena, outbox, peer, rail, true, now);
-            }
-        }
-    }
-
     fn read_mtus(&mut self, outbox: &mut Outbox, now: Nanos) {
         if now < self.mtus.0 {
             return;
@@ -325,8 +349,12 @@ impl Prober {
         }
     }
 
+    fn receives_beacons(&self) -> bool {
+        self.has_beacon_source || self.kernel.as_ref().is_some_and(|(_, machine)| !machine.is_bypassed())
+    }
+
     fn tunnel(&self, peer: u32, rail: Rail, now: Nanos) -> Tunnel {
-        let cell = self.kernel.as_ref().filter(|it| !it.1.is_bypassed()).and(self.entries[peer as usize].cell.as_ref());
+        let cell = self.entries[peer as usize].cell.as_ref().filter(|_| self.receives_beacons());
         match cell.map(|it| it.heard_any(rail)) {
             None => Tunnel::Absent,
             Some(heard) if heard != 0 && now < heard + LATELY => Tunnel::Hears,
@@ -338,56 +366,20 @@ impl Prober {
         Liveness::new(self.header.incarnation, self.tempo.patience(0))
     }
 
-    fn say_hello(&mut self, arena: &mut Arena, outbox: &mut Outbox, peer: u32, rail: Rail, going: bool, now: Nanos) {
-        let to = self.entries[peer as usize].addresses.on(rail);
-        let (sequence, is_probe_due) = self.peers[peer as usize].losses[rail.index()].next_hello(now);
-        let liveness = &self.peers[peer as usize].paths[rail.index()];
-        let wants_probe = is_probe_due && liveness.is_up() && outbox.sender(rail).needs_probes();
-        let follows_probe = wants_probe && send_probe(arena, outbox.sender(rail), self.header, to, SMALLEST_DATAGRAM);
-        let (echo, held_us) = liveness.echo(now);
-        let hello = Hello {
-            sequence,
-            interval_us: (self.tempo.hello_interval() / 1_000) as u32,
-            hears: liveness.hears(),
-            going,
-            forwards: self.forwards,
-            director: self.role == Role::Director,
-            tunnel: self.tunnel(peer, rail, now),
-            sent: now,
-            echo,
-            held_us,
-            receives: outbox.sender(rail).limit(),
-            probed: outbox
-                .sender(rail)
-                .needs_probes()
-                .then(|| self.peers[peer as usize].mtus[rail.index()].report(now)),
-            grant_kbps: self.grants.kbps(rail),
-            udp_super_frames: self.accepts_udp_super_frames,
-            paced_beacons: true,
-            counts: Some(self.peers[peer as usize].losses[rail.index()].incoming),
-            follows_probe,
-            lacks_lease: self.lacks_lease,
-        };
-        let head = Head::EMPTY.with(&self.header.encode()).with(&hello.encode());
-        if let Some(head) = self.keyring.sign_greeting(to, head) {
-            outbox
-                .sender(rail)
-                .post_control(arena, Outgoing { to, limit: SMALLEST_DATAGRAM, class: 0, head, body: None });
-        }
-    }
-
     fn publish(&self, peer: u32, rail: Rail) {
         let (known, entry) = (&self.peers[peer as usize], &self.entries[peer as usize]);
         let (liveness, path) = (&known.paths[rail.index()], &entry.paths[rail.index()]);
         path.note(liveness.last_heard(), liveness.round_trip());
-        path.dormant.store(known.backoffs[rail.index()].next.is_some(), Relaxed);
+        path.dormant.store(known.schedules[rail.index()].is_dormant(), Relaxed);
         let usable = entry.usable_rails();
         let limit = (0..2).filter(|at| usable >> at & 1 != 0).map(|at| entry.paths[at].limit()).min();
         entry.cell.as_ref().zip(limit).inspect(|(cell, limit)| cell.set_room(limit - self.overhead()));
     }
 
-    fn apply(&self, peer: u32, rail: Rail, change: Option<Change>, now: Nanos) {
+    fn apply(&mut self, peer: u32, rail: Rail, change: Option<Change>, now: Nanos) {
         let Some(change) = change else { return };
+        self.has_changed = true;
+        self.peers[peer as usize].doubts[rail.index()].settle();
         let entry = &self.entries[peer as usize];
         entry.paths[rail.index()].change(change, now);
         self.publish(peer, rail);
