@@ -192,6 +192,7 @@ impl Machine {
         let frames = Frames::new(self.number, incarnation, self.bug, self.record.clone(), news);
         let environment = Environment {
             stays: false,
+            bulk: tokio::runtime::Handle::current(),
             store,
             frames: frames.clone(),
             news: heard,

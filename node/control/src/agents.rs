@@ -53,6 +53,8 @@ pub enum News {
     Nothing,
     Session,
     Paths,
+    /// Like `Paths`, and the server now reaches a director that it did not reach before.
+    Reach,
     Applications,
     Released,
 }
@@ -90,7 +92,13 @@ impl Agents {
             (AgentEvent::Paths(paths), Some(agent)) => {
                 paths.iter().for_each(|(director, rail, up)| detector.on_report(server, director, *rail, *up, now));
                 let before = std::mem::replace(&mut agent.paths, paths);
-                return if before == agent.paths { News::Nothing } else { News::Paths };
+                let was_reached = |director| before.iter().any(|(to, _, up)| to == director && *up);
+                let reaches_more = agent.paths.iter().any(|(director, _, up)| *up && !was_reached(director));
+                return match before == agent.paths {
+                    true => News::Nothing,
+                    false if reaches_more => News::Reach,
+                    false => News::Paths,
+                };
             }
             (AgentEvent::Released { profile, revision }, Some(agent)) => {
                 let before = agent.released.insert(profile, revision);
@@ -186,7 +194,7 @@ mod tests {
     fn repeated_paths_are_no_news() {
         let mut agent = Attaching::new();
         let events = [AgentEvent::Attached, rail_a(true), rail_a(true), rail_a(false)];
-        assert_eq!(events.map(|it| agent.send(1, it)), [News::Session, News::Paths, News::Nothing, News::Paths]);
+        assert_eq!(events.map(|it| agent.send(1, it)), [News::Session, News::Reach, News::Nothing, News::Paths]);
     }
 
     #[test]

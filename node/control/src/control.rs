@@ -54,6 +54,8 @@ pub struct Control {
     grace: Grace,
     /// Whether this director had a quorum lease when the agents were last told.
     had_lease: bool,
+    lease_end: Option<Moment>,
+    lease_lapses: u64,
     grants: Grants,
     permits: Permits,
     releases: ReleaseBook,
@@ -83,6 +85,8 @@ impl Control {
             renewals: Renewals::new(timing.own(now.moment).lease(), now.moment),
             grace: Grace::new(own.clone()),
             had_lease: false,
+            lease_end: None,
+            lease_lapses: 0,
             grants: Grants::default(),
             permits: Permits::new(now.moment),
             releases: ReleaseBook::default(),
@@ -233,9 +237,14 @@ impl Control {
             News::Session | News::Applications => self.reconciler.wake(),
             // No director serves the profile until its release completes.
             News::Released => self.reconciler.hurry(),
-            News::Paths => {
+            news @ (News::Paths | News::Reach) => {
                 self.liveness.look_again();
-                self.reconciler.hurry();
+                // When a rail fails, every server reports that. A loss that matters ends in a verdict, which hurries.
+                if news == News::Reach {
+                    self.reconciler.hurry()
+                } else {
+                    self.reconciler.wake()
+                }
                 if self.leadership.leader.as_ref().is_some_and(|it| self.agents.is_cut_off(server, it)) {
                     self.renewals.soon(now);
                 }
@@ -274,6 +283,8 @@ impl Control {
             self.reconciler.wake();
         }
         for lease in self.renewals.take(self.enforcement.enforced(), now) {
+            self.lease_lapses += u64::from(self.lease_end.is_some_and(|end| end <= now && end < lease.until));
+            self.lease_end = self.lease_end.max(Some(lease.until));
             self.grace.on_quorum_lease(lease);
             effects.push(Effect::ExtendLease(lease));
         }
@@ -417,6 +428,11 @@ impl Control {
     /// How long this director may still carry, if it may.
     pub fn lease_left(&self, now: Moment) -> Option<Duration> {
         self.renewals.lease_left(now)
+    }
+
+    /// How often the quorum lease had expired when it was renewed.
+    pub fn lease_lapses(&self) -> u64 {
+        self.lease_lapses
     }
 
     pub fn carries(&self, adapter: AdapterId, epoch: Epoch) -> bool {

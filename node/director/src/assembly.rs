@@ -10,6 +10,7 @@ use futures::Stream;
 use futures::future::LocalBoxFuture;
 use parking_lot::Mutex;
 use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::runtime::Handle;
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 use tonic::service::interceptor::InterceptedService;
@@ -91,12 +92,15 @@ pub struct Environment {
     pub raft: RaftSettings,
     /// The store has changes that a running cluster of the same name lacks, so the director does not join that cluster.
     pub stays: bool,
+    /// For the work that grows with the cluster. A simulation has only one runtime.
+    pub bulk: Handle,
 }
 
 /// A director that runs. Dropping it stops what it does, in no order.
 pub struct Director {
     pub(super) core: SharedCore,
     parts: JoinSet<String>,
+    bulk: Handle,
 }
 
 impl Director {
@@ -109,7 +113,7 @@ impl Director {
     }
 
     async fn build(config: DirectorConfig, environment: Environment) -> Result<Self, DirectorError> {
-        let Environment { store, frames, news, vhbas, dial, security, raft: settings, stays } = environment;
+        let Environment { store, frames, news, vhbas, dial, security, raft: settings, stays, bulk } = environment;
         let own = config.own().expect("the configuration was checked").clone();
         let store_id = store.identity.store_id.clone();
         let identity = Identity::director(&config.cluster, own.id, &store_id).ok_or(DirectorError::Identity)?;
@@ -166,7 +170,7 @@ impl Director {
             config,
         }));
         core.peers.history.stays.store(stays, Ordering::Relaxed);
-        let mut director = Self { core: core.clone(), parts: JoinSet::new() };
+        let mut director = Self { core: core.clone(), parts: JoinSet::new(), bulk };
         director.parts.spawn(async { format!("store: {}", failure.await) });
         director.spawn("paths", pump(core.clone(), news, path_table));
         director.spawn("control", drive(core.clone(), inbox, tables));
@@ -177,12 +181,12 @@ impl Director {
         director.spawn("uplinks", watch_ports(core.clone()));
         director.spawn("SANs", watch_portals(core.clone()));
         director.spawn("timing", store_timing(core.clone()));
-        director.spawn("link speeds", record_link_speeds(core.clone()));
-        director.spawn("problems", watch_problems(core.clone()));
-        director.spawn("dependencies", follow_dependencies(core.clone()));
-        director.spawn("tasks", follow_tasks(core.clone()));
+        director.spawn_bulk("link speeds", record_link_speeds(core.clone()));
+        director.spawn_bulk("problems", watch_problems(core.clone()));
+        director.spawn_bulk("dependencies", follow_dependencies(core.clone()));
+        director.spawn_bulk("tasks", follow_tasks(core.clone()));
         director.spawn("upgrade", follow_upgrade(core.clone()));
-        director.spawn("CA rotation", follow_rotation(core.clone()));
+        director.spawn_bulk("CA rotation", follow_rotation(core.clone()));
         director.spawn("membership", membership::follow_directors(core.clone()));
         director.spawn("election", async move {
             look_around(&core).await;
@@ -193,7 +197,7 @@ impl Director {
         Ok(director)
     }
 
-    /// One more part: the director ends when it does.
+    /// One more part, on the current runtime: the director ends when it does.
     pub(super) fn spawn(&mut self, name: &'static str, work: impl Future<Output = ()> + Send + 'static) {
         // The name is for the message that says that it ended.
         self.parts.spawn(async move {
@@ -202,7 +206,14 @@ impl Director {
         });
     }
 
-    /// Serves directors and agents.
+    /// The same for a part that must not delay Raft and the leases.
+    pub(super) fn spawn_bulk(&mut self, name: &'static str, work: impl Future<Output = ()> + Send + 'static) {
+        let bulk = self.bulk.clone();
+        let _entered = bulk.enter();
+        self.spawn(name, work);
+    }
+
+    /// Serves directors and agents, on the current runtime.
     pub fn serve_internal<IO, E>(&mut self, incoming: impl Stream<Item = Result<IO, E>> + Send + 'static)
     where
         IO: AsyncRead + AsyncWrite + Connected + Unpin + Send + 'static,
@@ -246,7 +257,7 @@ impl Director {
         E: Into<Box<dyn std::error::Error + Send + Sync>> + Send + 'static,
     {
         let core = self.core.clone();
-        self.spawn("API", async move {
+        self.spawn_bulk("API", async move {
             let (routes, reporter) = api::router(Cluster::new(core.clone()));
             let watching = tokio::spawn(health::report_health(core.clone(), reporter));
             if let Err(error) = server().add_routes(routes).serve_with_incoming(incoming).await {

@@ -22,6 +22,8 @@ pub enum DirectorError {
         twinrail_proto::rail::command::COMMAND_PORT
     )]
     Vhbas { source: std::io::Error },
+    #[error("cannot start threads: {source}")]
+    Threads { source: std::io::Error },
     #[error(transparent)]
     Raft(#[from] RaftSetupError),
     #[error("cannot listen for {what} on {address}: {source}; {hint}")]

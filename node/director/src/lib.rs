@@ -30,6 +30,7 @@ mod access;
 mod api;
 mod assembly;
 mod bootstrap;
+mod bulk;
 mod calls;
 mod control;
 mod core;

@@ -24,6 +24,7 @@ use super::access::security::Security;
 use super::access::start::{KeysError, wait_for_keys};
 use super::assembly::{Director, Environment};
 use super::bootstrap::BootstrapError;
+use super::bulk::Bulk;
 use super::error::DirectorError;
 use super::metrics::DirectorMetrics;
 use super::network::watch_network;
@@ -77,7 +78,9 @@ async fn run_until_told(mut config: DirectorConfig) -> Result<(), DirectorError>
     let scraped = listen("metrics", config.listen.metrics, "check whether the port is in use").await?;
     let bind = |path: std::path::PathBuf| bind_socket(&path).map_err(|source| DirectorError::Socket { path, source });
     let socket = config.socket().map(bind).transpose()?;
-    let ((to_internal, internal_callers), (to_public, public_callers)) = (acceptor(&security)?, acceptor(&security)?);
+    let (to_directors, directors) = acceptor(&security)?;
+    let (to_agents, agents) = acceptor(&security)?;
+    let (to_public, public_callers) = acceptor(&security)?;
 
     let (news, heard) = mpsc::channel(DATAPATH_NEWS);
     let datapath =
@@ -85,6 +88,7 @@ async fn run_until_told(mut config: DirectorConfig) -> Result<(), DirectorError>
     let watched = Arc::downgrade(&datapath);
     let vhbas =
         Vhbas::start(vhba_setting(&config, &security.keyring)?).map_err(|source| DirectorError::Vhbas { source })?;
+    let bulk = Bulk::start().map_err(|source| DirectorError::Threads { source })?;
     let environment = Environment {
         store,
         frames: datapath,
@@ -94,24 +98,33 @@ async fn run_until_told(mut config: DirectorConfig) -> Result<(), DirectorError>
         security,
         raft: RaftSettings::default(),
         stays,
+        bulk: bulk.handle.clone(),
     };
     let mut director = Director::start(config, environment).await?;
-    director.spawn("metrics", metrics::serve(scraped, DirectorMetrics::new(director.core.clone())));
-    director.spawn("network", watch_network(director.core.clone(), watched));
-    director.spawn("adapter rates", sample_adapters(director.core.clone()));
-    director.spawn("port rates", sample_ports(director.core.clone()));
-    director.spawn("history", history::collect(director.core.clone()));
+    director.spawn_bulk("metrics", metrics::serve(scraped, DirectorMetrics::new(director.core.clone())));
+    director.spawn_bulk("network", watch_network(director.core.clone(), watched));
+    director.spawn_bulk("adapter rates", sample_adapters(director.core.clone()));
+    director.spawn_bulk("port rates", sample_ports(director.core.clone()));
+    director.spawn_bulk("history", history::collect(director.core.clone()));
     if let Some(config) = director.core.config.webhook.clone() {
-        director.spawn("webhook", webhook::notify(director.core.clone(), config));
+        director.spawn_bulk("webhook", webhook::notify(director.core.clone(), config));
     }
     for listener in internal {
-        director.spawn("the internal port", to_internal.clone().serve_tcp(listener));
+        let members = director.core.members.clone();
+        let is_director =
+            move |from| members.all().values().any(|member| [member.rails.a, member.rails.b].contains(&from));
+        let others = (to_agents.clone(), bulk.handle.clone());
+        director.spawn("the internal port", to_directors.clone().serve_tcp(listener, is_director, others));
     }
     if let Some(socket) = socket {
         director.spawn("the API's socket", to_public.clone().serve_socket(socket));
     }
-    director.spawn("the API's port", to_public.serve_tcp(public));
-    director.serve_internal(internal_callers);
+    director.spawn("the API's port", to_public.clone().serve_tcp(public, |_| false, (to_public, bulk.handle.clone())));
+    director.serve_internal(directors);
+    {
+        let _entered = bulk.handle.enter();
+        director.serve_internal(agents);
+    }
     director.serve_public(public_callers);
     systemd::ready();
     director
@@ -132,7 +145,11 @@ fn acceptor(security: &Security) -> Result<(Acceptor, ReceiverStream<io::Result<
 fn datapath_config(config: &DirectorConfig, keyring: &Keyring) -> twinrail_datapath::DirectorConfig {
     let kinds = rail_kinds(config.rail, &config.verbs);
     let rails = rails_config(&config.cluster, config.rails.addresses(), kinds, config.carrier, &config.timing.values());
-    let rails = twinrail_datapath::RailsConfig { keyring: keyring.clone(), ..rails };
+    let rails = twinrail_datapath::RailsConfig {
+        keyring: keyring.clone(),
+        assumed_servers: config.trial.assumed_servers,
+        ..rails
+    };
     twinrail_datapath::DirectorConfig {
         rails,
         threads: config.threads(),

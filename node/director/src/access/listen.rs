@@ -1,6 +1,7 @@
 //! A director's listeners. Each connection comes out with its [`Caller`]; a TLS handshake holds no other one up.
 
 use std::io::{self, ErrorKind, IoSlice};
+use std::net::IpAddr;
 use std::os::fd::AsFd;
 use std::os::unix::fs::{FileTypeExt, PermissionsExt};
 use std::path::Path;
@@ -12,6 +13,7 @@ use std::time::{Duration, Instant};
 
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::{TcpListener, TcpStream, UnixListener};
+use tokio::runtime::Handle;
 use tokio::sync::mpsc;
 use tokio_rustls::TlsAcceptor;
 use tonic::transport::server::Connected;
@@ -62,7 +64,8 @@ pub struct Acceptor {
 }
 
 impl Acceptor {
-    pub async fn serve_tcp(self, listener: TcpListener) {
+    /// Takes the connections from the addresses that are `urgent`. The `others` go to another acceptor and runtime.
+    pub async fn serve_tcp(self, listener: TcpListener, urgent: impl Fn(IpAddr) -> bool, others: (Self, Handle)) {
         loop {
             match listener.accept().await {
                 Ok((stream, from)) => {
@@ -70,11 +73,24 @@ impl Acceptor {
                     if stream.local_addr().is_ok_and(|it| it.port() == INTERNAL_PORT) {
                         prioritize(stream.as_fd());
                     }
-                    _ = tokio::spawn(self.clone().identify(stream, Caller { from: Some(from), ..<_>::default() }))
+                    let caller = Caller { from: Some(from), ..<_>::default() };
+                    if urgent(from.ip()) {
+                        tokio::spawn(self.clone().identify(stream, caller));
+                    } else if let Err(error) = others.0.adopt(stream, caller, &others.1) {
+                        self.rest(&error).await;
+                    }
                 }
                 Err(error) => self.rest(&error).await,
             }
         }
+    }
+
+    /// A socket belongs to the runtime in which it was registered.
+    fn adopt(&self, stream: TcpStream, caller: Caller, runtime: &Handle) -> io::Result<()> {
+        let stream = stream.into_std()?;
+        let _entered = runtime.enter();
+        tokio::spawn(self.clone().identify(TcpStream::from_std(stream)?, caller));
+        Ok(())
     }
 
     pub async fn serve_socket(self, listener: UnixListener) {

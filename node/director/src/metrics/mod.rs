@@ -82,6 +82,8 @@ fn director(core: &Core, families: &mut Families<'_>) -> fmt::Result {
         core.state.applied().borrow().0 as f64,
     )?;
     families.gauge("lease_seconds", "Seconds until this director's lease expires; 0 without a lease", lease)?;
+    let lapses = [(Vec::new(), core.control.read(|control| control.lease_lapses()))];
+    families.counters("lease_lapses", "Times that this director's lease had expired when it was renewed", lapses)?;
     let carried = if lease > 0.0 { core.control.read(|it| it.carried()) } else { 0 };
     families.gauge("adapters_carried", "Adapters served by this director", carried as f64)?;
     let adapters = if leads { core.count_adapters(true) } else { AdapterCounts::default() };

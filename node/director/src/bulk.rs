@@ -1,0 +1,28 @@
+//! A second runtime, for the work that grows with the cluster: the agents' streams, the API, and monitoring.
+//!
+//! Tasks of one runtime wait for each other in its queues. After a power cut, Raft's heartbeats and the lease renewals
+//! would wait there behind the TLS handshakes of all servers. The kernel instead shares the CPUs between the runtimes.
+
+use std::io;
+
+use tokio::runtime::{Builder, Handle, Runtime};
+
+pub(crate) struct Bulk {
+    /// Taken when it is dropped.
+    runtime: Option<Runtime>,
+    pub handle: Handle,
+}
+
+impl Bulk {
+    pub fn start() -> io::Result<Self> {
+        let runtime = Builder::new_multi_thread().thread_name("bulk").enable_all().build()?;
+        Ok(Self { handle: runtime.handle().clone(), runtime: Some(runtime) })
+    }
+}
+
+/// It is dropped in a task of the main runtime, which must not wait.
+impl Drop for Bulk {
+    fn drop(&mut self) {
+        self.runtime.take().into_iter().for_each(Runtime::shutdown_background);
+    }
+}
