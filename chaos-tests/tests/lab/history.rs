@@ -33,6 +33,10 @@ fn the_history_outlasts_the_home_and_marks_the_failover() -> Result<()> {
         // That answer may have come from the home, before the other directors had fetched the step.
         std::thread::sleep(Duration::from_secs(1));
 
+        // Moving the only busy adapter would gain nothing.
+        let remarks = cli.run("cluster rebalance --by traffic")?;
+        ensure!(remarks.contains("already balanced"), "{remarks}");
+
         lab.power_cut(&home)?;
         wait_until(TIMEOUT, "the failover's mark", || Ok(!hour(lab, ADAPTER, "")?.marks.is_empty()))?;
         let uplink = &*format!("directors/{home}");

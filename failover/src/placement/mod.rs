@@ -19,6 +19,7 @@
 //! | [`on_paths_lost`] | a server lost all paths to an alive director | moves that server's adapters away from it |
 //! | [`refresh`] | anything else changed | places adapters without a usable home, and updates successors |
 //! | [`rebalance`] | the operator asks | evens out the load with the fewest moves, and empties spares |
+//! | [`rebalance_traffic`] | the operator asks | evens out the measured traffic, whatever that does to the counts |
 //! | [`move_to`] | the operator moves one adapter | moves it, or returns the reason for refusing |
 //!
 //! Guarantees, all of them tested as properties:
@@ -34,7 +35,7 @@
 //! * **Spread before load**: the adapters of one server prefer different homes, so that one failure does not affect
 //!   them all. Ties go to the director with the lowest load, then to the first by name. If all directors are equivalent
 //!   and this module placed every adapter, the loads differ by at most one.
-//! * **Sticky**: an adapter whose home can serve it is moved only by [`drain`], [`rebalance`] and [`move_to`].
+//! * **Sticky**: an adapter whose home can serve it is moved only by a drain, a rebalance or [`move_to`].
 //! * **Succession is kept**: when a home fails, each adapter goes to the first committed successor that can serve it,
 //!   because its agent may already have switched there. It goes elsewhere only if the loads would be uneven.
 //! * **Deterministic**: the order of the view does not matter. A second `refresh` or `rebalance` after the first was
@@ -47,6 +48,7 @@ mod fitness;
 mod load_table;
 mod moves;
 mod room;
+mod traffic;
 mod view;
 
 pub use fitness::Unfit;
@@ -54,4 +56,5 @@ pub use moves::{
     MoveRefused, drain, keep_or_place, move_to, on_degraded, on_director_lost, on_paths_lost, on_probes_failed,
     on_uplink_lost, place, rebalance, refresh,
 };
+pub use traffic::rebalance_traffic;
 pub use view::{AdapterView, DirectorView, NetworkKey, Plan, Reach, Reservable, View};

@@ -153,7 +153,7 @@ fn resettle(table: &mut LoadTable, pieces: &mut [Piece]) -> Plan {
 }
 
 /// The moves of the pieces whose planned home differs from the committed one.
-fn moves(table: &mut LoadTable, pieces: &[Piece]) -> Vec<HomeMove> {
+pub(super) fn moves(table: &mut LoadTable, pieces: &[Piece]) -> Vec<HomeMove> {
     let moved: Vec<&Piece> = pieces.iter().filter(|it| table.has_moved(it)).collect();
     moved.into_iter().map(|it| move_of(table, it)).collect()
 }

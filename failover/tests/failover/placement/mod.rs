@@ -5,4 +5,5 @@ mod choices;
 mod gathering;
 mod properties;
 mod speed;
+mod traffic;
 mod world;

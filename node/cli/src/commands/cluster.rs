@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 use std::time::{Duration, SystemTime};
 
-use clap::{Args, Subcommand};
+use clap::{Args, Subcommand, ValueEnum};
 use comfy_table::Table;
 use prost_types::FieldMask;
 use twinrail_proto::domain::QuorumGrace;
@@ -21,6 +21,15 @@ use crate::{CaFile, Format};
 /// Maximum number of failed uplinks in a table row. `director show` lists them all.
 const MOST_NAMED: usize = 5;
 
+#[derive(Clone, Copy, Debug, Default, ValueEnum)]
+pub enum Basis {
+    /// The number of adapters on each director.
+    #[default]
+    Adapters,
+    /// Each director's mean traffic in the last ten minutes.
+    Traffic,
+}
+
 #[derive(Subcommand, Debug)]
 pub enum ClusterCommand {
     /// Show the cluster's leader, directors and problems.
@@ -36,7 +45,11 @@ pub enum ClusterCommand {
     /// All machines adopt the new values without interrupting traffic. Omitted settings are unchanged.
     Update(Timing),
     /// Redistribute adapters evenly across the active directors.
-    Rebalance,
+    Rebalance {
+        /// What to even out.
+        #[arg(long, value_enum, default_value_t)]
+        by: Basis,
+    },
     /// Restart the directors into their installed version, without interrupting traffic.
     ///
     /// Install the new package on all directors first. Each director is drained, restarted, checked and resumed, the
@@ -195,9 +208,13 @@ impl ClusterCommand {
                 let (cluster, update_mask) = (Some(cluster), Some(update_mask));
                 act!(session, cluster.update_cluster(UpdateClusterRequest { cluster, update_mask }), "updated");
             }
-            Self::Rebalance => {
+            Self::Rebalance { by } => {
+                let by = match by {
+                    Basis::Adapters => v1::RebalanceBasis::Unspecified,
+                    Basis::Traffic => v1::RebalanceBasis::Traffic,
+                };
                 let before = homes(session).await?;
-                let response = send!(session, cluster.rebalance(RebalanceRequest {}));
+                let response = send!(session, cluster.rebalance(RebalanceRequest { by: by.into() }));
                 let moved = moved(&before, &homes(session).await?);
                 moved.iter().for_each(|line| eprintln!("{line}"));
                 let done = if moved.is_empty() && !session.dry_run() { "already balanced" } else { "rebalanced" };

@@ -24,6 +24,8 @@ pub enum Intent {
     },
     /// Redistributes homes over the active directors.
     Rebalance,
+    /// The same, by the traffic in the leader's history.
+    RebalanceTraffic,
     /// Without `to`, any fit director takes over. `done` names the one that has taken over; only the record is missing.
     TransferLeadership {
         to: Option<Name>,

@@ -69,6 +69,13 @@ impl Core {
             Intent::Rebalance => Ok(self.with_view(|state, view| {
                 self.planned_change(state, placement::rebalance(view).moves, FailoverCause::Rebalance)
             })),
+            Intent::RebalanceTraffic => {
+                let rates = self.rates.history.recent_rates(unix_millis());
+                Ok(self.with_view(|state, view| {
+                    let moves = placement::rebalance_traffic(view, &rates).moves;
+                    self.planned_change(state, moves, FailoverCause::Rebalance)
+                }))
+            }
             Intent::TransferLeadership { to, done } => {
                 let to = done.as_ref().or(to.as_ref()).unwrap_or(&self.own);
                 Ok(Operation::TransferLeadership { to: to.clone() })

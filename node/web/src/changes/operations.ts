@@ -1,6 +1,6 @@
 // The changes that are not plain edits: deployments, moves, maintenance and tokens.
 
-import { ClusterService } from "@v1/cluster";
+import { ClusterService, RebalanceBasis } from "@v1/cluster";
 import { ServerState } from "@v1/common";
 import { DirectorService } from "@v1/director";
 import { type Profile, ProfileService } from "@v1/profile";
@@ -175,6 +175,15 @@ export function rebalance(): Change {
     intro,
     method: ClusterService.method.rebalance,
     request: {},
+  };
+}
+
+export function rebalanceTraffic(): Change {
+  return {
+    ...rebalance(),
+    title: "Rebalance traffic",
+    intro: "Moves busy adapters until the directors' traffic of the last ten minutes is even. Traffic continues.",
+    request: { by: RebalanceBasis.TRAFFIC },
   };
 }
 

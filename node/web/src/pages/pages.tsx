@@ -3,7 +3,17 @@
 import type { JSX } from "preact";
 import type { Resource } from "../api/resources";
 import { create, KINDS } from "../changes/kinds";
-import { enforce, joinToken, newLan, newPool, newProfile, newSan, newTemplate, rebalance } from "../changes/operations";
+import {
+  enforce,
+  joinToken,
+  newLan,
+  newPool,
+  newProfile,
+  newSan,
+  newTemplate,
+  rebalance,
+  rebalanceTraffic,
+} from "../changes/operations";
 import { Fabric } from "../fabric/Fabric";
 import { type Adapter, adapters, all } from "../model/store";
 import { ProblemsPage } from "../status/problems";
@@ -74,7 +84,11 @@ export const GROUPS: Record<string, Page[]> = {
       kind: KINDS.directors,
       items: () => all("directors"),
       columns: columns.DIRECTOR_COLUMNS,
-      actions: () => ({ Rebalance: rebalance, "Join a director": () => joinToken("director") }),
+      actions: () => ({
+        Rebalance: rebalance,
+        "Even out traffic": rebalanceTraffic,
+        "Join a director": () => joinToken("director"),
+      }),
     }),
     list("lans", {
       title: "LANs",

@@ -4,7 +4,7 @@ mod upgrade;
 
 use std::sync::OnceLock;
 
-use tonic::{Request, Response};
+use tonic::{Request, Response, Status};
 use twinrail_proto::domain::{ResourceKind, Revision, Timing, Upgrade};
 use twinrail_proto::grpc::convert::{
     Path, Problems, duration, parse_reference, read_grace, read_millis, read_timing, resource_name, timestamp,
@@ -19,6 +19,7 @@ use crate::api::page::{Newest, Page, Pager};
 use crate::api::resource::checked;
 use crate::api::update::Update;
 use crate::api::{Api, audit_text};
+use crate::placement::planning::unreadable;
 use crate::problems::tasks::task_name;
 use crate::{Intent, PathStatus};
 
@@ -75,9 +76,19 @@ impl v1::cluster_service_server::ClusterService for Api {
     }
 
     async fn rebalance(&self, request: Request<v1::RebalanceRequest>) -> Reply<v1::RebalanceResponse> {
-        let (head, v1::RebalanceRequest { request_id, validate_only }) = Head::split(request);
+        let (head, v1::RebalanceRequest { by, request_id, validate_only }) = Head::split(request);
         let head = head.change(request_id, validate_only);
-        let applied = self.change(&head, Intent::Rebalance).await?;
+        let intent = match checked(|problems| problems.check(&Path::Root("by"), v1::RebalanceBasis::try_from(by)))? {
+            v1::RebalanceBasis::Unspecified | v1::RebalanceBasis::Adapters => Intent::Rebalance,
+            v1::RebalanceBasis::Traffic => {
+                // An older leader could not decode the call.
+                if let Some(director) = self.cluster.core().director_without(Vocabulary::RELEASE_0_5) {
+                    return Err(Status::failed_precondition(unreadable(&director).to_string()));
+                }
+                Intent::RebalanceTraffic
+            }
+        };
+        let applied = self.change(&head, intent).await?;
         Ok(Response::new(v1::RebalanceResponse { outcome: Some(head.outcome(applied)) }))
     }
 

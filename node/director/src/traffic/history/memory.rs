@@ -1,15 +1,18 @@
 //! One director's copy of the history, and the queries that it answers.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::ops::Range;
 
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
+use twinrail_proto::domain::{AdapterId, UnixMillis};
 
 use super::table::{Batch, Point, Span, Subject, Table};
 
 /// A batch can be fetched for a minute, which bridges failed calls and differences between clocks.
 const KEPT_BATCHES: usize = 6;
+/// Ten minutes: longer than a burst.
+const RECENT_STEPS: u32 = 60;
 
 #[derive(Default)]
 pub struct History {
@@ -40,6 +43,11 @@ impl History {
             batches.pop_front();
         }
         batches.push_back(batch);
+    }
+
+    /// Each adapter's mean rate in bits per second, in both directions.
+    pub fn recent_rates(&self, now: UnixMillis) -> BTreeMap<AdapterId, u64> {
+        self.table.lock().adapter_rates(Span::Hour.index(now).saturating_sub(RECENT_STEPS))
     }
 
     pub(super) fn answer(&self, query: &Query) -> Answer {

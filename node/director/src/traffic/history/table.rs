@@ -94,6 +94,18 @@ impl Table {
         self.0.get(subject).into_iter().flat_map(|rings| &rings[span as usize]).copied().collect()
     }
 
+    /// The mean bits per second of each adapter, over the time that was measured since this step of [`Span::Hour`].
+    pub fn adapter_rates(&self, since: u32) -> BTreeMap<AdapterId, u64> {
+        let rate = |(subject, [hour, _]): (&Subject, &[VecDeque<Point>; 2])| {
+            let Subject::Adapter(adapter) = subject else { return None };
+            let points = || hour.iter().rev().take_while(|point| point.index >= since);
+            let bytes: u64 = points().map(|point| (point.totals.sent + point.totals.received) as u64).sum();
+            let seconds: u64 = points().map(|point| u64::from(point.seconds)).sum();
+            Some((*adapter, (8 * bytes).checked_div(seconds)?))
+        };
+        self.0.iter().filter_map(rate).collect()
+    }
+
     /// Drops old points, and those that are in the future because the clock was set back.
     pub fn expire(&mut self, now: UnixMillis) {
         let windows = [Span::Hour.window(now), Span::Day.window(now)];
@@ -229,6 +241,13 @@ mod tests {
         let isolated = table([(1, 1.0), (2, 1.0)]);
         let restarted = table([(2, 1.0), (2, 2.0)]);
         assert_eq!(chart(&[isolated, restarted], Span::Hour), [(10, 800, 1200), (20, 2400, 800)]);
+    }
+
+    #[test]
+    fn an_adapters_rate_is_the_mean_of_the_recent_steps() {
+        let table = table([(1, 900.0), (5, 1.0), (6, 3.0)]);
+        assert_eq!(table.adapter_rates(2), [(AdapterId(0), 1600)].into());
+        assert_eq!(table.adapter_rates(7), [].into());
     }
 
     #[test]
