@@ -37,7 +37,7 @@ help:
 	@echo 'make chaos POSTGRESQL=1   check that a PostgreSQL database on a profile recovers from each fault'
 	@echo 'make chaos GRACE=1   inject the faults into a cluster with a quorum grace'
 	@echo 'make chaos INTERFACE=loop-device   check the disk through a block device instead of NBD; also for vhba-check'
-	@echo 'make scale           measure a failover with SERVERS=100 servers and a hello interval of HELLO=100 ms'
+	@echo 'make scale           compare failovers with 4 and SERVERS=300 servers; VNICS=2 VHBAS=1 CUTS=5 QUIET=60 HELLO=10'
 	@echo 'make bench           run bench-api, bench-lan, bench-failover, bench-vhba, bench-qos and bench-cpu'
 	@echo 'make bench-vhba-guest   compare loop devices and SCSI disks with open-iscsi, under QEMU'
 	@echo 'make bench-cpu       measure idle processes, and how a busy director uses its threads'
@@ -148,13 +148,12 @@ chaos: release
 		$(if $(DIRECTORS),--directors $(DIRECTORS)) $(if $(SOAK),--soak) $(if $(USER_SPACE),--user-space) \
 		$(if $(SCHEDULE),--schedule $(SCHEDULE)) $(if $(OLD_BINARY),--old-binary $(OLD_BINARY)) $(if $(REPORT),--report $(REPORT))
 
-# On two cores, more servers need a longer hello interval.
-SERVERS ?= 100
-HELLO ?= 100
+SERVERS ?= 300
 
 scale: | lab-deps
 	@$(BUILD_RELEASE) --bin twinrail --bin lab --bin crowd
-	@target/release/crowd --servers $(SERVERS) --hello-interval-ms $(HELLO)
+	@target/release/crowd --servers $(SERVERS) $(VNICS:%=--vnics %) $(VHBAS:%=--vhbas %) $(CUTS:%=--cuts %) \
+		$(QUIET:%=--quiet-s %) $(HELLO:%=--hello-interval-ms %)
 
 bench bench-api bench-lan bench-failover bench-vhba: bench-deps
 
@@ -186,4 +185,4 @@ bench-qos: release
 bench-web: | lab-deps
 	@$(DEPS) web browser
 	@$(BUILD_RELEASE) --bin twinrail --bin lab --bin crowd
-	@target/release/crowd --web --servers 500 --hello-interval-ms 750
+	@target/release/crowd --web --servers 500 --vnics 14 --vhbas 2 --hello-interval-ms 750

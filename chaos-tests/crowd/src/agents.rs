@@ -3,6 +3,7 @@
 //! Each agent has its own thread and runtime. The kernel shares the CPU equally among threads, so the few workers of a
 //! shared runtime would get almost none beside a thousand datapath threads, and their connections would time out.
 
+use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 use std::sync::mpsc;
 
@@ -17,6 +18,7 @@ use twinrail_lab::measure::usage::raise_descriptor_limit;
 use twinrail_lab::security::certify_server;
 use twinrail_proto::domain::Rail;
 
+use crate::beacons::{SharedBeacons, StandInDevices};
 use crate::network;
 
 #[derive(Debug, Args)]
@@ -50,15 +52,21 @@ pub fn run(options: &AgentsOptions) -> Result<()> {
     raise_descriptor_limit()?;
     let runtime = new_runtime()?;
     let _entered = runtime.enter();
-    let log = config(&common, &options.folder, 0)?.telemetry;
+    let machine = ServerConfig::deserialize(common.clone()).context("invalid server configuration")?;
+    let own = Rail::ALL.map(|rail| match machine.rails.addresses().on(rail) {
+        IpAddr::V4(address) => address,
+        IpAddr::V6(_) => unreachable!("the crowd has IPv4 rails"),
+    });
+    let beacons = SharedBeacons::start(&machine.cluster, machine.timing.values().hello_interval(), own)?;
+    let log = config(&common, &options.folder, options.first)?.telemetry;
     let _telemetry = telemetry::start(&log, "twinrail-servers", network::MACHINE)?;
     let (sender, ended) = mpsc::channel();
     for server in options.first..options.first + options.servers {
         let config = config(&common, &options.folder, server)?;
         let runtime = new_runtime()?;
         let sender = sender.clone();
+        let devices = Box::new(StandInDevices { edges: MemoryEdges::default(), beacons: beacons.clone() });
         let work = move || {
-            let devices = Box::new(MemoryEdges::default());
             // Nobody hears it when another one has ended before.
             let _ = sender
                 .send(runtime.block_on(agent::run_on(config, devices)).map_err(|it| format!("{}: {it}", name(server))));
@@ -80,6 +88,8 @@ fn new_runtime() -> Result<tokio::runtime::Runtime> {
 
 fn config(common: &toml::Table, folder: &Path, server: usize) -> Result<ServerConfig> {
     let mut table = common.clone();
+    table.remove("applications");
+    table.insert("mount_dir".to_owned(), folder.join(format!("{server}/mnt")).display().to_string().into());
     let state = folder.join(server.to_string());
     let rail = |rail| (rail_key(rail).to_owned(), network::address(rail, server).to_string().into());
     let vhba = toml::Table::from_iter([("run_dir".to_owned(), state.join("disks").display().to_string().into())]);

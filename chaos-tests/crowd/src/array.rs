@@ -15,7 +15,8 @@ use twinrail_storage::san::file::{DiskConfig, FileSan, FileSanConfig};
 use twinrail_storage::san::{Character, Identity, San, Session, SessionEnd};
 
 pub const TARGET: &str = "iqn.2026-11.example.twinrail:crowd";
-const BYTES: u64 = 1 << 20;
+/// Enough for ext4 with a journal. The files are sparse.
+const BYTES: u64 = 16 << 20;
 const BLOCK_LENGTH: u32 = 512;
 
 #[derive(Debug, Args)]

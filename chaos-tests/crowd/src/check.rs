@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use anyhow::{Result, ensure};
+use anyhow::{Context, Result, ensure};
 
 use crate::clients::Adapter;
 
@@ -12,6 +12,26 @@ pub fn carried(metrics: &str) -> BTreeSet<u32> {
     let of_vhba = |line: &str| line.starts_with("twinrail_vhba_admitted{") && line.ends_with(" 1.0");
     let id = |line: &str| line.split_once("adapter=\"")?.1.split('"').next()?.parse().ok();
     metrics.lines().filter(|it| of_vnic(it) || of_vhba(it)).filter_map(id).collect()
+}
+
+/// The failovers that no operator has asked for.
+pub fn failovers(metrics: &str) -> u64 {
+    let is_unplanned = |line: &&str| ["_lost\"", "homeless\""].iter().any(|cause| line.contains(cause));
+    metrics
+        .lines()
+        .filter(|line| line.starts_with("twinrail_failovers_total{"))
+        .filter(is_unplanned)
+        .filter_map(value)
+        .sum()
+}
+
+pub fn lease_lapses(metrics: &str) -> Result<u64> {
+    let line = metrics.lines().find(|line| line.starts_with("twinrail_lease_lapses_total"));
+    line.and_then(value).context("the director does not count expired leases")
+}
+
+fn value(line: &str) -> Option<u64> {
+    line.rsplit(' ').next()?.parse().ok()
 }
 
 /// `carried`: by each director that is alive.
@@ -61,6 +81,12 @@ mod tests {
         };
         assert!(by(&[3, 4], &[]));
         assert!(!by(&[3], &[]) && !by(&[3, 4], &[4]) && !by(&[3], &[4]));
+    }
+
+    #[test]
+    fn only_unplanned_failovers_are_counted() {
+        let line = |(cause, count)| format!("twinrail_failovers_total{{cause=\"{cause}\"}} {count}\n");
+        assert_eq!(failovers(&[("director_lost", 1), ("paths_lost", 2), ("rebalance", 4)].map(line).concat()), 3);
     }
 
     #[test]

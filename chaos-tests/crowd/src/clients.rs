@@ -1,14 +1,14 @@
 //! The trial's requests to the cluster, through the API's typed clients.
 
 use std::collections::BTreeMap;
-use std::time::{Duration, Instant};
+use std::ops::Range;
 
 use anyhow::{Context, Result, ensure};
 use tokio::task::JoinSet;
 use tonic::transport::Channel;
 use tonic::{Code, Response, Status};
 use twinrail_proto::grpc::v1;
-use twinrail_proto::grpc::v1::failover_service_client::FailoverServiceClient;
+use twinrail_proto::grpc::v1::cluster_service_client::ClusterServiceClient;
 use twinrail_proto::grpc::v1::profile_service_client::ProfileServiceClient;
 use twinrail_proto::grpc::v1::server_service_client::ServerServiceClient;
 use twinrail_proto::grpc::v1::vhba_service_client::VhbaServiceClient;
@@ -32,26 +32,20 @@ pub struct Adapter {
     pub in_force: bool,
 }
 
-/// Creates a profile of the template for each server, and deploys it there. Says how long the slowest took.
-pub async fn deploy_all(channel: Channel, template: &str, servers: usize) -> Result<Duration> {
+/// Creates a profile of the template for each of these servers, and deploys it there.
+pub async fn deploy_all(channel: Channel, template: &str, servers: Range<usize>) -> Result<()> {
     let mut deploying = JoinSet::new();
     for worker in 0..AT_ONCE {
         let (client, template) = (ProfileServiceClient::new(channel.clone()), template.to_owned());
+        let share = servers.clone().skip(worker).step_by(AT_ONCE);
         deploying.spawn(async move {
-            let mut slowest = Duration::ZERO;
-            for server in (worker..servers).step_by(AT_ONCE) {
-                let start = Instant::now();
+            for server in share {
                 deploy(client.clone(), &template, &agents::name(server)).await?;
-                slowest = slowest.max(start.elapsed());
             }
-            anyhow::Ok(slowest)
+            anyhow::Ok(())
         });
     }
-    let mut slowest = Duration::ZERO;
-    while let Some(share) = deploying.join_next().await {
-        slowest = slowest.max(share.context("a worker exited early")??);
-    }
-    Ok(slowest)
+    deploying.join_all().await.into_iter().collect()
 }
 
 async fn deploy(client: ProfileServiceClient<Channel>, template: &str, server: &str) -> Result<()> {
@@ -134,11 +128,10 @@ fn adapter(id: u32, identity: String, home: Option<v1::Home>, device: Option<v1:
     Adapter { id, identity, home, in_force }
 }
 
-/// The receipts of the homes that were lost with a director, oldest first.
-pub async fn failovers(channel: Channel, lost: &str) -> Result<Vec<v1::Failover>> {
-    let mut client = FailoverServiceClient::new(channel).max_decoding_message_size(64 << 20);
-    let request = v1::ListFailoversRequest { page_size: PAGE, stale_ok: true, ..Default::default() };
-    let all = client.list_failovers(request).await?.into_inner().failovers;
-    let cause = v1::failover::Cause::DirectorLost(format!("directors/{lost}"));
-    Ok(all.into_iter().filter(|it| it.cause.as_ref() == Some(&cause)).collect())
+pub async fn rebalance(channel: Channel) -> Result<()> {
+    ClusterServiceClient::new(channel)
+        .max_decoding_message_size(64 << 20)
+        .rebalance(v1::RebalanceRequest::default())
+        .await?;
+    Ok(())
 }

@@ -4,15 +4,18 @@ use std::process::ExitCode;
 
 use anyhow::{Context, Result};
 use clap::{Parser, Subcommand};
-use twinrail_crowd::trial::{self, Size};
+use twinrail_crowd::site::Size;
+use twinrail_crowd::trial::{self, Rounds};
 use twinrail_crowd::{agents, array, web};
 use twinrail_lab::remnants;
 
 #[derive(Parser)]
-#[command(about = "Measure a director failover in a lab with many servers")]
+#[command(about = "Measure failovers in a lab with many servers")]
 struct Options {
     #[command(flatten)]
     size: Size,
+    #[command(flatten)]
+    rounds: Rounds,
     /// Share the machine with other labs. This makes timings unreliable.
     #[arg(long)]
     beside_others: bool,
@@ -55,7 +58,7 @@ fn run(options: &Options) -> Result<()> {
                 println!("{}", web::measure_failovers()?);
                 println!("{}", trial::run_web(&program, options.size)?);
             } else {
-                println!("{}", trial::run(&program, options.size)?);
+                println!("{}", trial::run(&program, options.size, options.rounds)?);
             }
             Ok(())
         }

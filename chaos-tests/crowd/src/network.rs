@@ -4,7 +4,7 @@
 use std::fmt::Write as _;
 use std::net::Ipv4Addr;
 
-use anyhow::{Context, Result};
+use anyhow::Result;
 use twinrail_lab::{Lab, Segment};
 use twinrail_proto::domain::Rail;
 
@@ -25,18 +25,24 @@ fn network(rail: Rail) -> Ipv4Addr {
     }
 }
 
-/// Gives the machine all addresses at once, as a network of its own, and the directors the way there.
+/// Gives the machine all addresses at once, as a network of its own, and the directors their routes.
 pub fn connect(lab: &Lab) -> Result<()> {
-    let kind = lab.machine(MACHINE)?.kind;
-    let (mut addresses, mut ways) = (String::new(), String::new());
+    let mut addresses = String::new();
     for rail in Rail::ALL {
-        let (device, own) =
-            (Segment::Rail(rail).device(), lab.layout.rail_address(kind, rail).context("the machine has no rail")?);
-        writeln!(addresses, "route add local {}/{PREFIX_LENGTH} dev {device}", network(rail))?;
-        writeln!(ways, "route add {}/{PREFIX_LENGTH} via {own} dev {device}", network(rail))?;
+        writeln!(addresses, "route add local {}/{PREFIX_LENGTH} dev {}", network(rail), Segment::Rail(rail).device())?;
     }
     lab.namespace(MACHINE)?.ip(&addresses)?;
-    lab.layout.director_names().iter().try_for_each(|it| lab.namespace(it)?.ip(&ways))
+    lab.layout.director_names().iter().try_for_each(|director| route(lab, director))
+}
+
+/// A director needs this again after a power cut.
+pub fn route(lab: &Lab, director: &str) -> Result<()> {
+    let mut routes = String::new();
+    for rail in Rail::ALL {
+        let (gateway, device) = (lab.rail_address(MACHINE, rail)?, Segment::Rail(rail).device());
+        writeln!(routes, "route replace {}/{PREFIX_LENGTH} via {gateway} dev {device}", network(rail))?;
+    }
+    lab.namespace(director)?.ip(&routes)
 }
 
 #[cfg(test)]
