@@ -151,13 +151,15 @@ impl FromUplinks {
         if announced.zip(table.port(port).monitor()).is_some_and(|(by, it)| it.on_announcement(by, &view.ethernet)) {
             return Ok(());
         }
+        // A director without a lease must not miss that a vNIC has left. After a stall, the frame may be outdated.
+        if announced.is_some_and(|by| by != self.signature) && self.gate.closed() != Some(Cause::Stalled) {
+            self.hear_announcement(table, port, vlan, view.ethernet.source, now);
+        }
         if let Some(cause) = self.gate.closed() {
             return Err(cause);
         }
-        match announced {
-            None => table.learn_from_lan(table.port(port), vlan, &view.ethernet),
-            Some(by) if by != self.signature => self.hear_announcement(table, port, vlan, view.ethernet.source, now),
-            Some(_) => {}
+        if announced.is_none() {
+            table.learn_from_lan(table.port(port), vlan, &view.ethernet);
         }
         let route = switch::route_from_uplink(table, table.port(port), &view, vlan, now)?;
         let flow = flow_hash(&self.arena.piece(body)[10..]);

@@ -289,7 +289,7 @@ impl Steering {
     fn choose(&self, table: &Forwarding, adapter: &Adapter, course: &Course, now: Nanos) -> u32 {
         let is_steered = |director| self.way(adapter, director) != Way::Fixed;
         let is_given_up = self.hearings.get(&course.home).is_some_and(|home| home.is_given_up(now));
-        // The successors of a vNIC that is paused are those of its next epoch.
+        // The epoch of a paused vNIC has ended, so another choice in it would only mislead the LAN's switches.
         if adapter.paused || course.chosen == course.home && !is_steered(course.home) && !is_given_up {
             return course.chosen;
         }

@@ -18,6 +18,7 @@ pub(super) struct Followed {
 #[derive(Clone, Debug, Hash)]
 struct Pending {
     route: Route,
+    successors: Vec<Name>,
     /// Counted from the arrival of the *first* newer route, because the current route has been outdated since then.
     deadline: Moment,
 }
@@ -50,12 +51,12 @@ impl Followed {
             if route != newest {
                 return Told::Conflict;
             }
-            self.successors = successors.to_vec();
+            let known = self.pending.as_mut().map_or(&mut self.successors, |pending| &mut pending.successors);
+            *known = successors.to_vec();
             return Told::Known;
         }
-        self.successors = successors.to_vec();
         let deadline = self.pending.as_ref().map_or(now + FOLLOW_GRACE, |it| it.deadline);
-        self.pending = Some(Pending { route: route.clone(), deadline });
+        self.pending = Some(Pending { route: route.clone(), successors: successors.to_vec(), deadline });
         self.on_time(paths, now).map_or(Told::Known, Told::Switch)
     }
 
@@ -92,7 +93,9 @@ impl Followed {
     }
 
     fn switch(&mut self) -> Option<Route> {
-        self.route = self.pending.take()?.route;
+        let pending = self.pending.take()?;
+        self.route = pending.route;
+        self.successors = pending.successors;
         self.prepared = false;
         Some(self.route.clone())
     }

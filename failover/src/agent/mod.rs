@@ -250,7 +250,7 @@ impl Agent {
         self.adapters.iter().filter(|(_, followed)| followed.waits()).map(|(&adapter, _)| adapter)
     }
 
-    /// The committed successors of an adapter, best first: the directors that it may switch to if its home fails.
+    /// The successors in an adapter's current route, best first: the directors that it may switch to if its home fails.
     pub fn successors(&self, adapter: AdapterId) -> &[Name] {
         self.adapters.get(&adapter).map_or(&[], Followed::successors)
     }

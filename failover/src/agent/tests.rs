@@ -160,6 +160,21 @@ fn successors_are_carried_through() {
     assert!(agent.successors(AdapterId(1)).is_empty());
 }
 
+/// The successor that serves a vNIC ahead of the commit is the next epoch's home, and not among its successors.
+#[test]
+fn successors_change_together_with_the_route() {
+    let [_, mut agent, _] = agents();
+    let mut commit = told("d2", 61, "d3", 6, false);
+    commit.profiles[0].adapters[0].successors = vec![name("d2")];
+    for at_ms in [1001, 1002] {
+        agent.on_assignment(&commit, at(at_ms));
+        assert_eq!(agent.routes().next(), Some((A, &route("d1", 5))));
+        assert_eq!(agent.successors(A), [name("d3")]);
+    }
+    assert_eq!(short(&agent.tick(at(1001) + FOLLOW_GRACE)), "switch d3 6");
+    assert_eq!(agent.successors(A), [name("d2")]);
+}
+
 #[test]
 fn a_cluster_that_was_founded_anew_is_followed_only_where_nothing_is_remembered() {
     let of = |founded, told: Assignment| Assignment { founded, ..told };

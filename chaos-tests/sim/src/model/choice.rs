@@ -58,7 +58,7 @@ impl Failover {
             it.choice = None;
             return;
         };
-        // While it waits, the agent has the successors of the next epoch beside the home of this one.
+        // A vNIC keeps its choice while it waits for the next epoch.
         if it.agent.waiting().any(|it| it == VNIC) {
             return;
         }

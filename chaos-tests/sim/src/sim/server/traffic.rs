@@ -52,10 +52,7 @@ impl Server {
             let fresh = Vnic { mac, choice: None, waits: false, speak_at, ready_at: 0, known: None, insist_until: 0 };
             let waits = self.agent.waiting().any(|it| it == adapter);
             let mut vnic = Vnic { mac, waits, ..before.remove(&adapter).unwrap_or(fresh) };
-            // While it waits, the agent has the successors of the next epoch beside the home of this one.
-            if !waits || route.home.is_none() {
-                vnic.follow(route.epoch, self.candidates(adapter, route, ctx), ctx.now);
-            }
+            vnic.follow(route.epoch, self.candidates(adapter, route, ctx), ctx.now);
             self.vnics.insert(adapter, vnic);
         }
     }
