@@ -64,14 +64,16 @@ fn a_home_without_a_lease_is_left_and_announces_the_return() {
 /// A server does not report to a former home that is no longer a candidate.
 #[test]
 fn a_director_without_a_lease_learns_from_announcements() {
+    let mut other = with_successor(World::small(1));
+    other.directors[0].stopped = true;
+    other.run(50 * MS);
+    let announcement = World::announcements(&other.port(1)).remove(0);
+
     let mut world = with_successor(World::small(1));
     world.leases = false;
     world.servers[0].stopped = true;
-    world.directors[1].datapath.extend_lease(Grant { asked_at: world.now(), until: world.now() + 9000 * MS });
     world.run(3000 * MS);
-    world.publish_director(1, vec![carried(1, 2, VlanMode::Native, 0)]);
-    world.run(100 * MS);
-    World::announcements(&world.port(1)).into_iter().for_each(|frame| world.port(0).put(frame));
+    world.port(0).put(announcement);
     world.run(MS);
     world.publish_director(0, vec![DirectorAdapter { state: Carry::Standby, ..carried(1, 2, VlanMode::Native, 0) }]);
     assert!(world.directors[0].datapath.counters().adapters.is_empty(), "it still counts the vNIC as its own");

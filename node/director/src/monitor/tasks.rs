@@ -37,11 +37,7 @@ pub async fn follow_tasks(core: SharedCore) {
         let mut results = Vec::new();
         for (id, progress) in cluster.task_progress(|id| now.since(since(id))).await {
             match progress {
-                Progress::Unfinished(_, cause) => {
-                    let has_own_limit = |reason| matches!(reason, Reason::WaitingForGrace | Reason::WaitingForProfile);
-                    let on_target = cause.filter(|cause| !has_own_limit(cause.reason()));
-                    waiting.extend(on_target.map(|_| (id, since(id))));
-                }
+                Progress::Unfinished(..) => waiting.extend(progress.can_time_out().then(|| (id, since(id)))),
                 Progress::Succeeded => results.push((id, None)),
                 Progress::Failed(cause) => results.push((id, Some(cause.into()))),
             }

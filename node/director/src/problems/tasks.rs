@@ -21,6 +21,14 @@ pub enum Progress {
     Failed(Cause),
 }
 
+impl Progress {
+    /// Whether the time in this state counts towards the arrival timeout. A grace or another profile may take longer.
+    pub fn can_time_out(&self) -> bool {
+        let Self::Unfinished(_, Some(cause)) = self else { return false };
+        !matches!(cause.reason(), Reason::WaitingForGrace | Reason::WaitingForProfile)
+    }
+}
+
 pub fn task_name(id: Revision) -> String {
     format!("tasks/t-{id}")
 }

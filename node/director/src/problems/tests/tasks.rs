@@ -115,3 +115,16 @@ fn a_deployment_fails_on_an_error_or_a_lasting_obstacle_but_not_for_being_slow()
     assert_eq!(with_fault(Reason::NoHome), ["waiting", "failed"]);
     assert_eq!(results(None), ["waiting", "failed"]);
 }
+
+#[test]
+fn a_deployment_that_waits_for_another_profile_does_not_time_out() {
+    let state = cluster();
+    let goal = Goal::Deploy { profile: name("a"), server: name("s1") };
+    let can_time_out = |reason| {
+        let application = Application::Busy { step: "start".into(), waits_for: Some(Cause::new(reason, "")) };
+        let report = ProfileReport { application, ..Default::default() };
+        of_profile(&goal, &state.profiles()[&name("a")].value, Some(&report), Duration::ZERO).can_time_out()
+    };
+    assert!(!can_time_out(Reason::WaitingForProfile));
+    assert!(can_time_out(Reason::NoHome));
+}
