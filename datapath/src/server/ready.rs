@@ -3,8 +3,9 @@
 //!
 //! After the epoch or the chosen director changes, or that director is reachable again, the server reports to it every
 //! 10 ms for a while: it may learn the epoch later than the server. Any other change is said a few times, so that a busy
-//! machine, whose rails seem to come and go, does not get busier. Otherwise the server reports now and then, because a
-//! director may have restarted.
+//! machine, whose rails seem to come and go, does not get busier. A change of rails is urgent only for the chosen director:
+//! when a rail fails, all servers report at once. Otherwise the server reports now and then, because a director may have
+//! restarted.
 //!
 //! With a longer hello interval or on slow paths, the first reports are as fast, and the later ones slow down. Otherwise
 //! the reports of many servers would delay the hellos, which would move more vNICs and cause more reports.
@@ -21,7 +22,7 @@ use crate::tempo::{LONGEST_POLL_INTERVAL, SHORTEST_POLL_INTERVAL, SharedTempo};
 
 /// For so long the server insists: longer than a home announces the adapter, which it does only while it hears this.
 const INSISTENCE: Nanos = 3_000_000_000;
-/// For so long it repeats another change, to all directors.
+/// The time for which any other change is repeated.
 const REPETITION: Nanos = 50_000_000;
 /// The interval between repeated reports is the time since the change, divided by this.
 const BACKOFF_SHARE: Nanos = 8;
@@ -55,6 +56,8 @@ struct Known {
     words: Words,
     insist_until: Nanos,
     changed_at: Nanos,
+    /// Until then, every report goes to all directors.
+    tell_all_until: Nanos,
     /// When all were told last.
     said: Nanos,
 }
@@ -74,6 +77,11 @@ impl Words {
 
     fn iter(&self) -> impl Iterator<Item = Word> + '_ {
         self.0.iter().map_while(|it| *it)
+    }
+
+    /// Each director, and whether it follows the server's choices.
+    fn directors(&self) -> impl Iterator<Item = (u32, bool)> + '_ {
+        self.iter().map(|word| (word.director, word.choice.is_some()))
     }
 
     /// The chosen director, and the number of the choice.
@@ -104,23 +112,27 @@ impl Ready {
         let longest_pause = self.tempo.poll_interval().max(table.peers.slow_interval()).min(LONGEST_POLL_INTERVAL);
         for adapter in table.adapters() {
             let (epoch, words) = (adapter.epoch.0, words(adapter));
-            let restarted = Known { epoch, words, insist_until: now + INSISTENCE, changed_at: now, said: 0 };
+            let (insist_until, tell_all_until) = (now + INSISTENCE, now + REPETITION);
+            let restarted = Known { epoch, words, insist_until, changed_at: now, tell_all_until, said: 0 };
             let known = self.adapters.entry(adapter.id.0).or_insert(restarted);
             if (known.epoch, known.words.chosen()) != (epoch, words.chosen()) {
                 *known = restarted;
-            } else if known.words != words {
+            } else if !known.words.directors().eq(words.directors()) {
                 *known = Known { insist_until: known.insist_until, ..restarted };
+            } else if known.words != words {
+                *known = Known { words, changed_at: now, ..*known };
             }
             if words.iter().next().is_none() || adapter.device.is_none() {
                 continue;
             }
             let is_ahead = words.chosen().is_some_and(|(director, _)| Some(director) != adapter.home);
             let (insists, repeats) = (now < known.insist_until || is_ahead, now < known.changed_at + REPETITION);
-            let to_all = repeats || now >= known.said + SELDOM;
+            let to_all = now < known.tell_all_until || now >= known.said + SELDOM;
             if to_all {
                 known.said = now;
             }
-            words.iter().filter(|it| to_all || insists && it.is_chosen()).for_each(|word| say(adapter, word));
+            let is_due = |word: &Word| to_all || (insists || repeats) && word.is_chosen();
+            words.iter().filter(is_due).for_each(|word| say(adapter, word));
             if insists || repeats {
                 let pause = (now - known.changed_at) / BACKOFF_SHARE;
                 let next = now + pause.clamp(SHORTEST_POLL_INTERVAL, longest_pause);

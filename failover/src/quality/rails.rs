@@ -18,7 +18,8 @@ pub const TICK: Duration = Duration::from_millis(250);
 pub const PROBES_PER_LEASE: u32 = 3;
 /// A path's delay is the shortest of this number of round trips, so that a busy CPU does not count.
 const ROUND_TRIPS: usize = 8;
-/// A path is slow if its round trip exceeds twice that of the other path by this much.
+/// A path is slow if its delay exceeds twice the other path's median round trip by this much. The median rises on a
+/// starved machine, where only luck gives one of the paths a short round trip.
 const MAX_EXTRA_DELAY: Duration = Duration::from_millis(5);
 /// The tunnel needs a moment after a path comes up.
 const TUNNEL_BLOCKED_AFTER: Duration = Duration::from_secs(5);
@@ -112,7 +113,7 @@ impl Path {
     }
 
     fn compare_with(&mut self, other: &Self, now: Moment) {
-        let delays = self.round_trip().zip(other.round_trip()).filter(|_| self.round_trips.len() == ROUND_TRIPS);
+        let delays = self.round_trip().zip(other.median_round_trip()).filter(|_| self.round_trips.len() == ROUND_TRIPS);
         if delays.is_some_and(|(own, other)| own > 2 * other + MAX_EXTRA_DELAY) {
             self.link.observe(Grade::Marginal, now);
         }
@@ -122,6 +123,12 @@ impl Path {
 
     fn round_trip(&self) -> Option<Duration> {
         self.round_trips.iter().min().copied()
+    }
+
+    fn median_round_trip(&self) -> Option<Duration> {
+        let mut sorted: Vec<Duration> = self.round_trips.iter().copied().collect();
+        sorted.sort_unstable();
+        sorted.get(sorted.len() / 2).copied()
     }
 
     fn loses_steadily(&self) -> bool {

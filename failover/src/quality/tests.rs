@@ -33,13 +33,15 @@ struct Peer {
     readings: [PathReading; 2],
     random: SmallRng,
     now: Moment,
+    /// Whether every round trip waits for a CPU, for up to 200 ms.
+    is_starved: bool,
 }
 
 impl Peer {
     fn new(seed: u64) -> Self {
         let readings = [PathReading { up: true, process: Some(1), ..PathReading::default() }; 2];
         let random = SmallRng::seed_from_u64(seed);
-        let mut peer = Self { paths: RailPaths::default(), readings, random, now: Moment::default() };
+        let mut peer = Self { paths: RailPaths::default(), readings, random, now: Moment::default(), is_starved: false };
         peer.run(Default::default(), 10);
         peer
     }
@@ -57,7 +59,10 @@ impl Peer {
                 totals.add(counts.received, counts.lost);
             }
             // A busy CPU delays one round trip in five.
-            let stall_ms = if self.random.random_ratio(1, 5) { 30 } else { 0 };
+            let mut stall_ms = if self.random.random_ratio(1, 5) { 30 } else { 0 };
+            if self.is_starved {
+                stall_ms = self.random.random_range(0..200);
+            }
             reading.round_trip = Some(Duration::from_millis(cable.delay_ms + stall_ms));
             let connections = TCP_PORTS.map(|port| {
                 let probes = self.paths.probes_due(rail, port, is_routine_due, self.now);
@@ -115,6 +120,18 @@ fn equal_loss_on_both_rails_blocks_nothing_and_lengthens_the_timeouts() {
             }
         }
     }
+}
+
+#[test]
+fn a_starved_machine_rarely_blames_a_rail() {
+    let mut grades = Vec::new();
+    for seed in 0..SEEDS {
+        let mut peer = Peer { is_starved: true, ..Peer::new(seed) };
+        peer.run(Default::default(), 30);
+        grades.extend((0..60).flat_map(|_| peer.run(Default::default(), 1).map(|quality| quality.grades.link)));
+    }
+    let blamed = grades.iter().filter(|grade| **grade != Grade::Good).count();
+    assert!(blamed < grades.len() / 10, "{blamed} of {}", grades.len());
 }
 
 #[test]

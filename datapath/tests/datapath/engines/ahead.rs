@@ -1,7 +1,8 @@
 //! The switch ahead of the commit on the user-space datapath.
 
+use twinrail_datapath::rail::chaos::Fault;
 use twinrail_datapath::{Carry, Cause, DirectorAdapter, Grant, ServerAdapter};
-use twinrail_proto::domain::VlanMode;
+use twinrail_proto::domain::{Rail, VlanMode};
 
 use super::world::{MS, World, carried, frame, used};
 
@@ -77,6 +78,21 @@ fn a_director_without_a_lease_learns_from_announcements() {
     world.run(MS);
     world.publish_director(0, vec![DirectorAdapter { state: Carry::Standby, ..carried(1, 2, VlanMode::Native, 0) }]);
     assert!(world.directors[0].datapath.counters().adapters.is_empty(), "it still counts the vNIC as its own");
+}
+
+#[test]
+fn a_failed_rail_costs_a_successor_no_reports() {
+    let mut world = with_successor(World::small(1));
+    world.run(3100 * MS);
+    let received = |world: &World| world.directors[1].datapath.counters().messages_received;
+    let before = received(&world);
+    world.set_faults(&[(Some(Rail::A), None, Fault::CutIn)]);
+    world.run(100 * MS);
+    assert_eq!(received(&world) - before, 10, "only the hellos on rail B");
+    assert_eq!(passes(&mut world, 0), BOTH_WAYS);
+    world.directors[0].stopped = true;
+    world.run(30 * MS);
+    assert_eq!(passes(&mut world, 1), BOTH_WAYS, "the choice names the rails too");
 }
 
 #[test]
