@@ -11,7 +11,7 @@ use twinrail_lab::{Lab, Layout};
 use twinrail_proto::grpc::v1::traffic_service_client::TrafficServiceClient;
 use twinrail_proto::grpc::v1::{GetHistoryRequest, History, HistorySpan};
 
-use crate::harness::with_disk;
+use crate::harness::{with_disk, with_traffic};
 
 const TIMEOUT: Duration = Duration::from_secs(40);
 const ADAPTER: &str = "profiles/db-1/vhbas/hba0";
@@ -65,6 +65,22 @@ fn the_history_outlasts_the_home_and_marks_the_failover() -> Result<()> {
             ensure!(status.code() == code, "{resource} {director}: {status}");
         }
         Ok(())
+    })
+}
+
+#[test]
+fn rebalancing_by_traffic_separates_two_busy_vnics() -> Result<()> {
+    with_traffic(Layout::with_servers(1).short_timeouts(), &["s1"], |scenario| {
+        let cli = scenario.cli()?;
+        let home = scenario.first_home()?;
+        cli.run(&format!("vnic move {} --to {home}", scenario.watched[1].card.short_name()))?;
+        wait_until(TIMEOUT, "two homes", || {
+            cli.run("cluster rebalance --by traffic")?;
+            Ok(cli.vnics()?.iter().any(|vnic| vnic.home() != home))
+        })?;
+        let remarks = cli.run("cluster rebalance --by traffic")?;
+        ensure!(remarks.contains("already balanced"), "{remarks}");
+        scenario.check_traffic()
     })
 }
 

@@ -41,7 +41,8 @@ impl Peer {
     fn new(seed: u64) -> Self {
         let readings = [PathReading { up: true, process: Some(1), ..PathReading::default() }; 2];
         let random = SmallRng::seed_from_u64(seed);
-        let mut peer = Self { paths: RailPaths::default(), readings, random, now: Moment::default(), is_starved: false };
+        let mut peer =
+            Self { paths: RailPaths::default(), readings, random, now: Moment::default(), is_starved: false };
         peer.run(Default::default(), 10);
         peer
     }

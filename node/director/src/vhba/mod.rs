@@ -15,6 +15,7 @@ mod home;
 mod homes;
 pub mod lease_gates;
 mod leases;
+mod login_queue;
 mod npiv;
 mod sans;
 mod service;

@@ -13,6 +13,7 @@
 //! that it requested after the pause: by then the table names the true home. Commands that it had handed to the kernel,
 //! or was just handing over, meet the next home's fence at the target.
 
+use std::collections::BTreeMap;
 use std::io;
 use std::sync::Arc;
 
@@ -25,8 +26,9 @@ use twinrail_storage::polling::Polling;
 use super::home::{Home, Place};
 use super::homes::Homes;
 use super::leases::Leases;
+use super::login_queue::LoginQueue;
 use super::shared_status::{Orders, SharedStatus};
-use super::table::VhbaTable;
+use super::table::{HomedVhba, VhbaTable};
 
 /// The refresh interval of the shared counters. A slow refresh stretches it to a multiple of the time taken.
 const REFRESH: Nanos = 100_000_000;
@@ -39,6 +41,8 @@ pub struct Worker {
     thread: usize,
     place: Place,
     homes: Homes,
+    /// The vHBAs of the table that are not among the homes yet.
+    queue: LoginQueue<HomedVhba>,
     /// Whether the thread may serve, and whether it has a quorum lease. `None` until every home has been notified.
     told: Option<(bool, bool)>,
     leases: Leases,
@@ -69,6 +73,7 @@ impl Worker {
             thread,
             place,
             homes: Homes::default(),
+            queue: LoginQueue::new(),
             told: None,
             leases: Leases::default(),
             shared,
@@ -135,8 +140,8 @@ impl Worker {
             return now;
         }
         let lease = self.leases.next_deadline(now);
-        let due = [self.homes.next_deadline(), self.place.targets.next_deadline(), lease].into_iter().flatten().min();
-        due.unwrap_or(Nanos::MAX).min(now + self.longest_wait())
+        let due = [self.homes.next_deadline(), self.queue.next_deadline(), self.place.targets.next_deadline(), lease];
+        due.into_iter().flatten().min().unwrap_or(Nanos::MAX).min(now + self.longest_wait())
     }
 
     /// A thread that slept for longer could not tell whether it was stopped.
@@ -226,23 +231,31 @@ impl Worker {
         for home in self.homes.retain(&vhbas) {
             home.close(&mut self.place);
         }
-        let (may_carry, now) = (self.right() == Right::Carry, self.place.clock.now());
+        let mut new = BTreeMap::new();
         for (adapter, wanted) in vhbas {
             match self.homes.get(adapter) {
                 Some(home) if home.has(&wanted) => continue,
                 Some(_) => self.homes.change(adapter, |home| home.set(wanted, &mut self.place)),
-                None => {
-                    let live = may_carry && self.leases.covers(adapter, &wanted, now);
-                    self.homes.insert(adapter, Home::new(adapter, wanted, live, &mut self.place));
-                }
+                // A release needs no login, and a move waits for it.
+                None if wanted.letting_go => self.take_over(adapter, wanted),
+                None => _ = new.insert(adapter, wanted),
             }
             self.told = None;
         }
+        self.queue.replace(new);
+    }
+
+    fn take_over(&mut self, adapter: AdapterId, wanted: HomedVhba) {
+        let is_live = self.right() == Right::Carry && self.leases.covers(adapter, &wanted, self.place.clock.now());
+        self.homes.insert(adapter, Home::new(adapter, wanted, is_live, &mut self.place));
     }
 
     /// Handles due timers, then connections and sessions, then their events. False: there were no events.
     fn carry(&mut self) -> io::Result<bool> {
         let now = self.place.clock.now();
+        while let Some((adapter, wanted)) = self.queue.take_due(now) {
+            self.take_over(adapter, wanted);
+        }
         for adapter in self.homes.due(now) {
             self.homes.change(adapter, |home| home.tick(&mut self.place));
         }
@@ -258,6 +271,12 @@ impl Worker {
             }
         }
         for request in attaching {
+            if !request.is_idle
+                && let Some(wanted) = self.queue.take_urgent(request.adapter)
+            {
+                self.take_over(request.adapter, wanted);
+                has_acted = true;
+            }
             self.homes.change(request.adapter, |home| has_acted |= home.on_attaching(&request, &mut self.place));
         }
         Ok(has_acted)

@@ -16,6 +16,8 @@ pub struct Attach {
     pub first: CommandNumber,
     /// The same for task management functions.
     pub first_function: u64,
+    /// No command is waiting, so a new home may take over other vHBAs first. Agents before 0.5 never set it.
+    pub is_idle: bool,
 }
 
 /// What a director holds for a vHBA at most: commands that it has received, until their answers are acknowledged. A
@@ -114,9 +116,9 @@ impl Credits {
 
 impl Attach {
     pub(super) fn write(&self, into: &mut Vec<u8>) {
-        let Self { cluster, server, incarnation, attempt, first, first_function } = self;
+        let Self { cluster, server, incarnation, attempt, first, first_function, is_idle } = self;
         into.extend(cluster.0.to_be_bytes());
-        into.extend([0, 0, 0, server.as_str().len() as u8]);
+        into.extend([u8::from(*is_idle), 0, 0, server.as_str().len() as u8]);
         for number in [incarnation.get(), *attempt, first.0, *first_function] {
             into.extend(number.to_be_bytes());
         }
@@ -125,7 +127,8 @@ impl Attach {
 
     pub(super) fn parse(fields: &mut Reader<'_>) -> Result<Self, CommandError> {
         let cluster = ClusterTag(fields.u32("the cluster")?);
-        fields.skip(3)?;
+        let is_idle = fields.u8("the flags")? & 1 != 0;
+        fields.skip(2)?;
         let length = fields.u8("the length of the server's name")?;
         let incarnation = Incarnation::from_wire(fields.u64("the agent's incarnation")?)
             .ok_or(CommandError::Unknown { field: "the agent's incarnation", value: 0 })?;
@@ -134,7 +137,7 @@ impl Attach {
         let name = fields.bytes("the server's name", length.into())?;
         let name = std::str::from_utf8(name).ok().and_then(|it| Name::new(it).ok());
         let server = name.ok_or(CommandError::NoName { field: "the server's name" })?;
-        Ok(Self { cluster, server, incarnation, attempt, first, first_function })
+        Ok(Self { cluster, server, incarnation, attempt, first, first_function, is_idle })
     }
 }
 

@@ -13,7 +13,8 @@
 //!
 //!   message         prefix | body, by kind | data
 //!   prefix          | magic 2 | version 1 | kind 1 | body length 2 | reserved 2 | data length 4 | adapter 4 | epoch 8 |
-//!   attach          | cluster 4 | reserved 3 | name length 1 | incarnation 8 | attempt 8 | first 8 | first function 8 | name |
+//!   attach          | cluster 4 | idle 1 | reserved 2 | name length 1 | incarnation 8 | attempt 8 | first 8 |
+//!                   | first function 8 | name |
 //!   attached        | attempt 8 | instance 8 | commands 4 | array 4 | bytes 8 |
 //!   refused         | cause 1 | reserved 7 | known epoch 8 |
 //!   command         | number 8 | LUN 8 | CDB 16 | attribute 1 | CDB length 1 | reserved 2 | data-in length 4 |     data: Data-Out

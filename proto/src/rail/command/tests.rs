@@ -32,6 +32,7 @@ fn attach() -> Attach {
         attempt: 3,
         first: CommandNumber(6),
         first_function: 2,
+        is_idle: false,
     }
 }
 

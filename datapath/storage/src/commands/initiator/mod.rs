@@ -235,7 +235,8 @@ impl Initiator {
         let Acknowledge { commands, functions } = self.acknowledgement();
         let (first, first_function) = (CommandNumber(commands.0 + 1), functions + 1);
         let incarnation = self.config.incarnation;
-        self.send(link, Body::Attach(Attach { cluster, server, incarnation, attempt, first, first_function }));
+        let is_idle = self.table.commands.is_empty() && self.table.functions.is_empty();
+        self.send(link, Body::Attach(Attach { cluster, server, incarnation, attempt, first, first_function, is_idle }));
     }
 
     /// The link could not be opened, or is lost.

@@ -20,6 +20,7 @@ fn attach() -> Attach {
         attempt: 1,
         first: CommandNumber(1),
         first_function: 1,
+        is_idle: false,
     }
 }
 

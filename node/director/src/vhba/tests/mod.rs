@@ -4,13 +4,14 @@ mod world;
 
 use twinrail_datapath::Nanos;
 use twinrail_failover::takeover::{FencedBy, Phase};
+use twinrail_proto::domain::AdapterId;
 use twinrail_proto::rail::command::RefusalCause;
 use twinrail_storage::commands::initiator::outcome_unknown;
 use twinrail_storage::san::chaos::SanFaults;
 use twinrail_storage::scsi::{Cdb, Command, Lun};
 
 use super::table::{HomedVhba, Port};
-use world::{LEASE, MS, World, writing};
+use world::{ADAPTER, LEASE, MS, World, writing};
 
 const NONE: SanFaults = SanFaults {
     slow_write: 0.0,
@@ -278,4 +279,28 @@ fn who_is_no_home_any_more_refuses_and_has_no_session() {
     world.pass(300 * MS);
     assert!(world.refusals.contains(&RefusalCause::NotHome));
     assert_eq!((world.block(0), world.directors[&1].facts().logins), (0, 0));
+}
+
+#[test]
+fn of_many_new_vhbas_the_one_with_a_waiting_command_starts_at_once() {
+    for (test, is_busy) in [(60, true), (61, false)] {
+        let mut world = World::new(test);
+        world.pass(100 * MS);
+        let unusable = || HomedVhba { port: Port::Unusable { problem: String::new() }, ..world.homed(1, 1) };
+        let others = (0..ADAPTER.0).map(|id| (AdapterId(id), unusable()));
+        let vhbas = others.chain([(ADAPTER, world.homed(1, 1))]).collect();
+        world.apply_all(1, vhbas);
+        if is_busy {
+            world.write(0, 1);
+        }
+        world.tell_agent(1, 1);
+        // The clock stands still, so the queue does not advance.
+        let is_refused = (0..10_000).any(|_| {
+            world.turn();
+            !world.refusals.is_empty()
+        });
+        assert!(is_refused);
+        assert_eq!(world.directors[&1].facts().epoch.0, u64::from(is_busy));
+        world.until("admitted", |it| it.directors[&1].admits());
+    }
 }

@@ -187,15 +187,17 @@ impl World {
 
     /// The director applies a state with this vHBA, or without a vHBA.
     pub fn apply(&mut self, director: u64, homed: Option<HomedVhba>) {
+        self.apply_all(director, homed.into_iter().map(|it| (ADAPTER, it)).collect());
+    }
+
+    /// The same with several vHBAs, which share a thread with [`ADAPTER`].
+    pub fn apply_all(&mut self, director: u64, vhbas: BTreeMap<AdapterId, HomedVhba>) {
         let agent = addresses(self.test, 7);
         let servers = [(agent.a, name("s1")), (agent.b, name("s1"))].into();
-        let vhbas = homed.into_iter().map(|it| (ADAPTER, it)).collect();
+        let threads = vhbas.keys().chain([&ADAPTER]).map(|adapter| (*adapter, 1)).collect();
         let director = self.director(director);
         director.tables += 1;
-        director.shared.publish(
-            director.tables,
-            VhbaTable { vhbas, servers, threads: [(ADAPTER, 1)].into(), ..VhbaTable::default() },
-        );
+        director.shared.publish(director.tables, VhbaTable { vhbas, servers, threads, ..VhbaTable::default() });
     }
 
     /// The director is home, and the agent hears of it.

@@ -91,6 +91,8 @@ pub struct Attaching {
     /// The server that has the connection's source address.
     pub server: Name,
     pub incarnation: Incarnation,
+    /// The server has no command waiting.
+    pub is_idle: bool,
 }
 
 struct Connection {
@@ -383,6 +385,7 @@ impl TcpTargets {
                 epoch: parcel.head.epoch,
                 server,
                 incarnation: attach.incarnation,
+                is_idle: attach.is_idle,
             });
         }
         let Some(target) = self.targets.get_mut(&adapter) else {
