@@ -283,7 +283,7 @@ fn who_is_no_home_any_more_refuses_and_has_no_session() {
 
 #[test]
 fn of_many_new_vhbas_the_one_with_a_waiting_command_starts_at_once() {
-    for (test, is_busy) in [(60, true), (61, false)] {
+    for (test, is_busy) in [(16, true), (17, false)] {
         let mut world = World::new(test);
         world.pass(100 * MS);
         let unusable = || HomedVhba { port: Port::Unusable { problem: String::new() }, ..world.homed(1, 1) };
