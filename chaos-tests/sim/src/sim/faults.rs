@@ -107,8 +107,10 @@ fn server_losses(rng: &mut Rng, params: &Params, only: &[Kind]) -> Vec<Fault> {
     let kinds = [Kind::Power, Kind::Freeze, Kind::Isolate, Kind::Kill];
     let kinds: Vec<Kind> = kinds.into_iter().filter(|it| only.is_empty() || only.contains(it)).collect();
     let count = if params.spare_servers == 0 || kinds.is_empty() { 0 } else { rng.between(2, 4) };
+    // A spare starts a service only after its permit has ended, and the old server must still be cut off then.
+    let longer_ms = if params.steady_services { [7_000; 4] } else { [0, 400, 1_500, 3_000] };
     let loss = |_| {
-        let for_ms = SERVER_LOST_AFTER / MILLI + *rng.pick(&[0, 400, 1_500, 3_000]) + rng.below(400);
+        let for_ms = SERVER_LOST_AFTER / MILLI + *rng.pick(&longer_ms) + rng.below(400);
         let at_ms = rng.between(WARM_UP / MILLI, (WARM_UP + SAFETY) / MILLI - for_ms);
         let arguments = vec![Argument::Server(1 + rng.below(params.ordinary_servers().into()) as u8)];
         Fault { at_ms, kind: *rng.pick(&kinds), arguments, for_ms }
@@ -178,7 +180,7 @@ mod tests {
     #[test]
     fn what_is_drawn_is_written_and_read_again() {
         for seed in 0..200 {
-            let params = Params::draw(&mut Rng::new(seed, Stream::World), true).with_spare_servers(seed);
+            let params = Params::draw(&mut Rng::new(seed, Stream::World), true).varied_by(seed);
             let faults = draw(&mut Rng::new(seed, Stream::Faults), &params, &[]);
             assert_eq!(parse_schedule(&write_schedule(&faults)).unwrap(), faults);
         }

@@ -44,6 +44,8 @@ pub struct Params {
     pub vms: u8,
     /// All profiles but the second have a service. It needs a permit if its profile asks for a spare.
     pub services: bool,
+    /// Services and actions do not fail at random, so that a service keeps running on a server that is cut off.
+    pub steady_services: bool,
     /// Of a thousand writes of the array, how many are slow; a fault makes it more.
     pub slow_writes: u64,
     /// The array answers a login only when the former session's writes have ended.
@@ -70,6 +72,7 @@ impl Params {
             profiles: rng.between(3, 5) as u8,
             vms: 0,
             services: false,
+            steady_services: false,
             slow_writes: rng.between(5, 40),
             login_waits: rng.permille(200),
             quarantine_seconds: if mac_rests { QUARANTINE_SECONDS } else { 0 },
@@ -91,6 +94,11 @@ impl Params {
         Self { kernels, user_space_switches: seed % 8 == 2, ..self }
     }
 
+    /// Adds the features that the seed selects.
+    pub fn varied_by(self, seed: u64) -> Self {
+        self.with_kernels(seed).with_spare_servers(seed).with_services(seed).with_vms(seed).with_grace(seed)
+    }
+
     /// Every fifth world has two spare servers, and profiles that ask for them.
     pub fn with_spare_servers(self, seed: u64) -> Self {
         let spare_servers = if seed % 5 == 2 { 2 } else { 0 };
@@ -99,7 +107,7 @@ impl Params {
 
     /// These seeds include every mix of datapaths, and worlds with spare servers.
     pub fn with_services(self, seed: u64) -> Self {
-        Self { services: matches!(seed % 10, 2 | 6 | 9), ..self }
+        Self { services: matches!(seed % 10, 2 | 6 | 9), steady_services: seed % 20 == 12, ..self }
     }
 
     /// These seeds include every mix of datapaths, and worlds with spare servers.

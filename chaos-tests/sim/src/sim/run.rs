@@ -174,8 +174,7 @@ fn run(options: &Options, judge: Judge) -> Outcome {
 
 /// The one that the seed draws.
 fn drawn_schedule(options: &Options) -> Vec<Fault> {
-    let params = Params::draw(&mut Rng::new(options.seed, Stream::World), true).with_spare_servers(options.seed);
-    let params = params.with_grace(options.seed);
+    let params = Params::draw(&mut Rng::new(options.seed, Stream::World), true).varied_by(options.seed);
     faults::draw(&mut Rng::new(options.seed, Stream::Faults), &params, &options.kinds)
 }
 

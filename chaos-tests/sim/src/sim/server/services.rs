@@ -147,7 +147,7 @@ impl Server {
 
     pub(super) fn run_services(&mut self, ctx: &mut Context) {
         let now = self.clock.moment(ctx.now);
-        let has_faults = (WARM_UP..WARM_UP + SAFETY).contains(&ctx.now);
+        let has_faults = (WARM_UP..WARM_UP + SAFETY).contains(&ctx.now) && !ctx.params.steady_services;
         for (profile, service) in &mut self.services.by_profile {
             if has_faults {
                 service.draw_failure(&mut self.rng);

@@ -58,12 +58,7 @@ pub struct World {
 impl World {
     pub fn new(seed: u64, bug: Option<Bug>, schedule: Vec<Fault>, judge: Judge) -> Self {
         let mut rng = Rng::new(seed, Stream::World);
-        let params = Params::draw(&mut rng, bug != Some(Bug::MacReusedAtOnce))
-            .with_kernels(seed)
-            .with_spare_servers(seed)
-            .with_services(seed)
-            .with_vms(seed)
-            .with_grace(seed);
+        let params = Params::draw(&mut rng, bug != Some(Bug::MacReusedAtOnce)).varied_by(seed);
         let name = |letter: char, number: u8| format!("{letter}{}", number + 1).parse().expect("a name");
         let names = Names {
             directors: (0..params.directors).map(|it| name('d', it)).collect(),
