@@ -2,10 +2,10 @@
 //! Successors that stand by also receive reports, which state whether they are chosen.
 //!
 //! After the epoch or the chosen director changes, or that director is reachable again, the server reports to it every
-//! 10 ms for a while: it may learn the epoch later than the server. Any other change is said a few times, so that a busy
-//! machine, whose rails seem to come and go, does not get busier. A change of rails is urgent only for the chosen director:
-//! when a rail fails, all servers report at once. Otherwise the server reports now and then, because a director may have
-//! restarted.
+//! 10 ms for a while, because the director may learn the epoch later than the server. Any other change is reported only
+//! a few times, to avoid adding load to a busy machine whose rails appear to flap. A change of rails is sent at once
+//! only to the chosen director, because all servers report together when a rail fails. The server also reports
+//! periodically, in case a director has restarted.
 //!
 //! With a longer hello interval or on slow paths, the first reports are as fast, and the later ones slow down. Otherwise
 //! the reports of many servers would delay the hellos, which would move more vNICs and cause more reports.

@@ -19,7 +19,7 @@ pub const PROBES_PER_LEASE: u32 = 3;
 /// A path's delay is the shortest of this number of round trips, so that a busy CPU does not count.
 const ROUND_TRIPS: usize = 8;
 /// A path is slow if its delay exceeds twice the other path's median round trip by this much. The median rises on a
-/// starved machine, where only luck gives one of the paths a short round trip.
+/// machine that is short of CPU time, where a single short round trip is not representative.
 const MAX_EXTRA_DELAY: Duration = Duration::from_millis(5);
 /// The tunnel needs a moment after a path comes up.
 const TUNNEL_BLOCKED_AFTER: Duration = Duration::from_secs(5);

@@ -1,8 +1,8 @@
 //! The pace at which a thread takes over new vHBAs.
 //!
 //! When a director fails, hundreds of vHBAs arrive at once. Logging in to all of them together would stall the thread,
-//! and the few with commands waiting would finish as late as the idle ones. So vHBAs start one by one, and a server
-//! whose commands are waiting takes its vHBA out of the queue.
+//! and the few with commands waiting would finish as late as the idle ones. So idle vHBAs start one by one,
+//! and a vHBA with commands waiting bypasses the queue.
 
 use std::collections::BTreeMap;
 
@@ -11,8 +11,8 @@ use twinrail_proto::domain::AdapterId;
 
 /// Several times the CPU time of a login and a fence.
 const INTERVAL: Nanos = 20_000_000;
-/// This number of vHBAs starts without a pause.
-const BURST: Nanos = 4;
+/// The number of vHBAs that start without a pause.
+const BURST: u64 = 4;
 
 pub struct LoginQueue<T> {
     waiting: BTreeMap<AdapterId, T>,
@@ -37,7 +37,7 @@ impl<T> LoginQueue<T> {
         Some(first)
     }
 
-    /// Takes a vHBA out of turn. The others are not delayed.
+    /// Removes a vHBA from the queue, without delaying the others.
     pub fn take_urgent(&mut self, adapter: AdapterId) -> Option<T> {
         self.waiting.remove(&adapter)
     }
