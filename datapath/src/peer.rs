@@ -110,7 +110,7 @@ pub(crate) struct PathCell {
     /// It is down because the peer's process has ended.
     ended: AtomicBool,
     since: AtomicU64,
-    last_heard: AtomicU64,
+    pub last_heard: AtomicU64,
     /// 0: not known.
     round_trip: AtomicU64,
     /// The largest datagram that both ends take whole.

@@ -11,6 +11,8 @@ pub enum Priority {
     /// A server's disk requests pass through it. Niceness is not enough for that: it counts only within a control
     /// group, and a thread that wakes up may still wait for a whole time slice.
     Disks,
+    /// A director's elections and leases wait for it. It must get its turn when all servers attach at once.
+    Consensus,
     /// Frames and commands pass through it.
     Serving,
     /// It decides what is carried, and tells others.
@@ -21,7 +23,7 @@ impl Priority {
     fn niceness(self) -> i32 {
         match self {
             Self::Beacons => -20,
-            Self::Disks | Self::Serving => -10,
+            Self::Disks | Self::Consensus | Self::Serving => -10,
             Self::Deciding => -5,
         }
     }
@@ -30,7 +32,7 @@ impl Priority {
         match self {
             Self::Beacons => Some(2),
             Self::Disks => Some(1),
-            Self::Serving | Self::Deciding => None,
+            Self::Consensus | Self::Serving | Self::Deciding => None,
         }
     }
 

@@ -4,6 +4,7 @@
 //! |---|---|
 //! | up, beacons pass both ways | a rail of the tunnel |
 //! | up, beacons passed lately, but three in a row are missing | silent |
+//! | up, but neither beacons nor hellos have come since | silent, however long the path's timeout is |
 //! | up, and there is no tunnel that works | a way through user space, if the director has a lease |
 //! | down, or avoided for its low MTU | silent |
 //!
@@ -43,6 +44,8 @@ pub(super) struct Signs {
     pub tunnel: TunnelState,
     /// When the last beacon came; 0: never.
     pub beacon: Nanos,
+    /// When the last hello came.
+    pub hello: Nanos,
     /// The longest time between two of the director's beacons.
     pub interval: Nanos,
 }
@@ -90,7 +93,9 @@ impl Hearing {
             if path.up && if proven { beats } else { trusted } {
                 rails |= 1 << rail;
             }
-            user_space |= path.up && !proven && !path.lacks_lease;
+            let has_fallen_silent =
+                now >= path.beacon + LATELY && path.hello <= path.beacon + MISSED_BEACONS * path.interval;
+            user_space |= path.up && !proven && !path.lacks_lease && (path.beacon == 0 || !has_fallen_silent);
         }
         let rails = prefer(rails, u8::from(paths[0].is_best) | u8::from(paths[1].is_best) << 1);
         let way = if rails != 0 { Some(Way::Steered(rails)) } else { user_space.then_some(Way::Fixed) };
@@ -156,6 +161,7 @@ mod tests {
             lacks_lease: false,
             tunnel: TunnelState::Hears,
             beacon: START + beacon_ms * MS,
+            hello: START + beacon_ms * MS,
             interval: 3 * MS,
         }
     }
@@ -193,6 +199,14 @@ mod tests {
         let hearing = &mut Hearing::new(0, START);
         assert_eq!(look(hearing, restarted, 2_000), None);
         assert_eq!([4_999, 5_000].map(|ms| hearing.is_given_up(START + ms * MS)), [false, true]);
+    }
+
+    #[test]
+    fn with_long_timeouts_only_a_later_hello_shows_that_just_the_tunnel_has_failed() {
+        let hearing = &mut Hearing::new(0, START);
+        assert_eq!(look(hearing, [path(0); 2], 2_000), None);
+        let with_hello = Signs { hello: START + 750 * MS, ..path(0) };
+        assert_eq!(look(hearing, [with_hello; 2], 2_001), Some(Way::Fixed));
     }
 
     #[test]

@@ -209,6 +209,7 @@ impl Steering {
                     lacks_lease: path.lacks_lease.load(Relaxed),
                     tunnel: path.tunnel(),
                     beacon: cell.heard_any(rail),
+                    hello: path.last_heard.load(Relaxed),
                     interval: director_interval(peer, rail),
                 }
             };

@@ -6,6 +6,7 @@
 use std::io;
 
 use tokio::runtime::{Builder, Handle, Runtime};
+use twinrail_datapath::Priority;
 
 pub(crate) struct Bulk {
     /// Taken when it is dropped.
@@ -15,7 +16,8 @@ pub(crate) struct Bulk {
 
 impl Bulk {
     pub fn start() -> io::Result<Self> {
-        let runtime = Builder::new_multi_thread().thread_name("bulk").enable_all().build()?;
+        let lower = || _ = Priority::Deciding.take();
+        let runtime = Builder::new_multi_thread().thread_name("bulk").on_thread_start(lower).enable_all().build()?;
         Ok(Self { handle: runtime.handle().clone(), runtime: Some(runtime) })
     }
 }
