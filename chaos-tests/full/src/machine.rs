@@ -246,6 +246,7 @@ impl Machine {
             timing: self.own.lock().timing,
             telemetry: Default::default(),
             webhook: None,
+            namespace: None,
             trial: Default::default(),
             vhba: Default::default(),
             name_in_file: None,

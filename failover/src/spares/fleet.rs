@@ -3,32 +3,23 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use twinrail_proto::domain::{BindingPhase, MoveProblem, Name, OnServerLoss, Profile, Server};
+use twinrail_proto::domain::{BindingPhase, MoveProblem, Name, OnServerLoss, Priority, Profile, Server};
 
-use super::host::{Agents, Host, server_of};
-use super::matching::{Group, assign};
+use super::host::{Agents, Host, Leniency, Policies, server_of};
+use super::matching::Group;
+use super::reserve::{Decision, NO_SPARE, Reserve, priority_of};
 use super::{Report, Verdict};
 
 /// Names of `twinrail.v1.Reason`.
-pub const NO_SPARE: &str = "REASON_NO_SPARE";
 const MAINTENANCE: &str = "REASON_MAINTENANCE";
+const MEMORY_OVERCOMMITTED: &str = "REASON_MEMORY_OVERCOMMITTED";
 pub const TOO_MANY_SERVERS_LOST: &str = "REASON_TOO_MANY_SERVERS_LOST";
-
-/// The number of spares that a problem's text explains. The others are only counted.
-const MAX_EXPLAINED: usize = 4;
 
 /// All servers with their profiles.
 #[derive(Debug)]
 pub struct Fleet<'a> {
     pub(super) hosts: BTreeMap<&'a Name, Host<'a>>,
-    pub(super) spares: Vec<Host<'a>>,
-}
-
-#[derive(Debug, PartialEq)]
-pub struct Decision<'a> {
-    pub profile: &'a Profile,
-    /// The profile's new server, or the reason why it stays.
-    pub target: Result<&'a Name, MoveProblem>,
+    pub(super) spares: Reserve<'a>,
 }
 
 /// Whether the profile is deployed and asks for a spare.
@@ -37,18 +28,22 @@ pub fn is_protected(profile: &Profile) -> bool {
 }
 
 impl<'a> Fleet<'a> {
+    /// `reservable`: the bandwidth that a server has for guarantees, in Mb/s.
     pub fn new(
         servers: impl Iterator<Item = &'a Server>,
         profiles: impl Iterator<Item = &'a Profile>,
         agents: &'a Agents,
+        policies: Policies<'a>,
+        reservable: impl Fn(&Name) -> Option<u64>,
     ) -> Self {
+        let policies = Arc::new(policies);
         let host = |server: &'a Server| Host {
             server,
-            is_last_resort: false,
             offer: agents.get(&server.name),
             occupants: Vec::new(),
-            reservable: None,
-            guarantees: Arc::default(),
+            reservable: reservable(&server.name),
+            policies: policies.clone(),
+            leniency: Leniency::Strict,
         };
         let mut hosts: BTreeMap<&Name, Host<'a>> = servers.map(|it| (&it.name, host(it))).collect();
         for profile in profiles {
@@ -56,20 +51,9 @@ impl<'a> Fleet<'a> {
                 hosts.entry(server).and_modify(|it| it.occupants.push(profile));
             }
         }
-        Self { spares: hosts.values().filter(|it| it.server.spare).cloned().collect(), hosts }
-    }
-
-    /// Adds the guarantee of each QoS policy, and the bandwidth that each server has for guarantees, in Mb/s.
-    pub fn with_bandwidth(
-        mut self,
-        guarantees: BTreeMap<&'a Name, u64>,
-        reservable: impl Fn(&Name) -> Option<u64>,
-    ) -> Self {
-        let guarantees = Arc::new(guarantees);
-        for host in self.hosts.values_mut().chain(&mut self.spares) {
-            (host.reservable, host.guarantees) = (reservable(&host.server.name), guarantees.clone());
-        }
-        self
+        let dedicated = hosts.values().filter(|host| host.server.spare).cloned().collect();
+        let shared = hosts.values().filter(|host| host.server.shared_spare).cloned().collect();
+        Self { spares: Reserve { dedicated, shared }, hosts }
     }
 
     /// Decides for each protected profile of the `lost` servers. The `silent` servers may be lost next: servers that
@@ -94,7 +78,11 @@ impl<'a> Fleet<'a> {
             }
         }
         let expected = silent.iter().filter(|it| !lost.contains_key(*it)).map(|it| self.movable_on(it));
-        decisions.extend(self.replace(urgent, &expected.collect::<Vec<_>>()));
+        let mut spares = self.spares.clone();
+        for host in &mut spares.shared {
+            host.offer.take_if(|_| lost.contains_key(&host.server.name) || silent.contains(&host.server.name));
+        }
+        decisions.extend(replace(&spares, urgent, &expected.collect::<Vec<_>>()));
         decisions
     }
 
@@ -107,26 +95,41 @@ impl<'a> Fleet<'a> {
         }
         let moving = |&profile| Some(Decision { profile, target: Ok(self.running_target(profile)?) });
         let others = profiles.iter().copied().filter(|it| self.running_target(it).is_none());
-        profiles.iter().filter_map(moving).chain(place(self.spares.clone(), vec![others.collect()], &[])).collect()
+        profiles.iter().filter_map(moving).chain(self.spares.clone().place(vec![others.collect()], &[])).collect()
     }
 
     /// The spare for a profile whose application has failed on a running server. The profiles of silent servers have
     /// the first claim, because their absence may be the cause of the failure.
     pub fn relocate(&self, profile: &'a Profile) -> Result<&'a Name, MoveProblem> {
-        let choose = |spares: &[Host<'a>]| {
-            let among = |spares| place(spares, vec![vec![profile]], &[]).remove(0).target;
-            among(spares.to_vec()).or_else(|_| among(unlimited(spares)))
+        let choose = |spares: &Reserve<'a>| {
+            let with = |leniency| spares.clone().with(leniency).place(vec![vec![profile]], &[]).remove(0).target;
+            with(Leniency::Strict).or_else(|_| with(Leniency::Bandwidth))
         };
         let wanted = choose(&self.spares)?;
         let silent = self.hosts.iter().filter(|(_, host)| host.offer.is_none());
         let mut waiting: Vec<Group<'a>> = silent.map(|(server, _)| self.movable_on(server)).collect();
-        let claims = fill(&mut unlimited(&self.spares), &mut waiting, &[vec![profile]]);
+        let mut rest = self.spares.clone().with(Leniency::Bandwidth);
+        let mut claims = rest.fill_dedicated(&mut waiting, &[vec![profile]]);
+        claims.extend(rest.fill_shared(&mut waiting, &[]));
         let claimant = |spare: &Name| claims.iter().find(|claim| claim.target == Ok(spare)).map(|claim| claim.profile);
         let Some(first) = claimant(wanted) else { return Ok(wanted) };
-        let unclaimed = self.spares.iter().filter(|spare| claimant(&spare.server.name).is_none());
-        choose(&unclaimed.cloned().collect::<Vec<_>>()).map_err(|_| {
+        rest.dedicated.retain(|spare| claimant(&spare.server.name).is_none());
+        choose(&rest).map_err(|_| {
             problem(NO_SPARE, format!("the spare {wanted} is kept for profile {}, whose server is silent", first.name))
         })
+    }
+
+    /// The shared spare for a profile that is deployed without a server.
+    pub fn first_server(&self, profile: &'a Profile) -> Result<&'a Name, MoveProblem> {
+        let spares = Reserve { dedicated: Vec::new(), shared: self.spares.shared.clone() };
+        spares.place(vec![vec![profile]], &[]).remove(0).target
+    }
+
+    /// Set if the profile's server lacks the memory for it. An operator may choose such a server.
+    pub fn overcommitment(&self, profile: &'a Profile) -> Option<MoveProblem> {
+        let server = server_of(profile)?;
+        let misfit = self.hosts.get(server)?.check_memory(profile).err()?;
+        Some(problem(MEMORY_OVERCOMMITTED, format!("server {server} {misfit}")))
     }
 
     pub(super) fn movable_on(&self, server: &Name) -> Group<'a> {
@@ -154,19 +157,6 @@ impl<'a> Fleet<'a> {
         occupants.filter(|it| server_of(it) == Some(server) && is_protected(it) && !is_leaving(it)).collect()
     }
 
-    /// Prefers spares on which the guarantees fit and the application has not failed, unless that leaves more profiles
-    /// without a server.
-    fn replace(&self, mut urgent: Vec<Group<'a>>, expected: &[Group<'a>]) -> Vec<Decision<'a>> {
-        let regardless = place(unlimited(&self.spares), urgent.clone(), expected);
-        let any = unlimited(&self.spares).into_iter().map(|spare| Host { is_last_resort: true, ..spare });
-        let last_resort = place(any.collect(), urgent.clone(), expected);
-        let mut spares = self.spares.clone();
-        let mut preferred = fill(&mut spares, &mut urgent, expected);
-        preferred.extend(place(unlimited(&spares), urgent, expected));
-        let staying = |plan: &Vec<Decision<'a>>| plan.iter().filter(|decision| decision.target.is_err()).count();
-        [preferred, regardless, last_resort].into_iter().min_by_key(staying).expect("there are three plans")
-    }
-
     /// A move may wait for ever for the disks of a hung server. The takeover replaces it, and keeps a target that fits.
     fn continue_move(&self, profile: &'a Profile) -> Option<Decision<'a>> {
         let target = self.running_target(profile)?;
@@ -181,37 +171,23 @@ impl<'a> Fleet<'a> {
     }
 }
 
-/// The spares without their bandwidth limits.
-pub(super) fn unlimited<'a>(spares: &[Host<'a>]) -> Vec<Host<'a>> {
-    spares.iter().map(|it| Host { reservable: None, ..it.clone() }).collect()
-}
-
-pub(super) fn place<'a>(
-    mut spares: Vec<Host<'a>>,
-    mut urgent: Vec<Group<'a>>,
-    expected: &[Group<'a>],
-) -> Vec<Decision<'a>> {
-    let placed = fill(&mut spares, &mut urgent, expected);
-    let stay = |profile| Decision { profile, target: Err(no_spare(&spares, profile)) };
-    placed.into_iter().chain(urgent.into_iter().flatten().map(stay)).collect()
-}
-
-/// Assigns spares in rounds, at most one more per group and round, until no further profile fits. Profiles without a
-/// spare remain in `urgent`.
-fn fill<'a>(spares: &mut [Host<'a>], urgent: &mut [Group<'a>], expected: &[Group<'a>]) -> Vec<Decision<'a>> {
-    let mut decisions = Vec::new();
-    while urgent.iter().any(|it| !it.is_empty()) {
-        let assigned = assign(spares, urgent, expected);
-        if assigned.is_empty() {
-            break;
-        }
-        for (spare, group) in assigned {
-            let (server, taken) = (spares[spare].server, spares[spare].take(&urgent[group]));
-            urgent[group].retain(|left| taken.iter().all(|it| it.name != left.name));
-            decisions.extend(taken.into_iter().map(|profile| Decision { profile, target: Ok(&server.name) }));
-        }
+/// Prefers spares on which the guarantees fit and the application has not failed, unless that leaves more profiles, or
+/// more important ones, without a server.
+pub(super) fn replace<'a>(spares: &Reserve<'a>, urgent: Vec<Group<'a>>, expected: &[Group<'a>]) -> Vec<Decision<'a>> {
+    let mut rest = spares.clone();
+    let mut left = urgent.clone();
+    let mut preferred = rest.fill_dedicated(&mut left, expected);
+    preferred.extend(rest.with(Leniency::Bandwidth).place(left, expected));
+    if preferred.iter().all(|decision| decision.target.is_ok()) {
+        return preferred;
     }
-    decisions
+    let plan = |leniency| spares.clone().with(leniency).place(urgent.clone(), expected);
+    let staying = |plan: &Vec<Decision<'a>>| {
+        let profiles = || plan.iter().filter(|decision| decision.target.is_err()).map(|decision| decision.profile);
+        Priority::ALL.map(|priority| profiles().filter(|profile| priority_of(profile) == priority).count())
+    };
+    let plans = [preferred, plan(Leniency::Bandwidth), plan(Leniency::LastResort)];
+    plans.into_iter().min_by_key(staying).expect("there are three plans")
 }
 
 fn place_on<'a>(host: &mut Host<'a>, profile: &'a Profile) -> Decision<'a> {
@@ -221,19 +197,6 @@ fn place_on<'a>(host: &mut Host<'a>, profile: &'a Profile) -> Decision<'a> {
         host.occupants.push(profile);
     }
     Decision { profile, target }
-}
-
-fn no_spare<'a>(spares: &[Host<'a>], profile: &'a Profile) -> MoveProblem {
-    if spares.is_empty() {
-        return problem(NO_SPARE, "the cluster has no spare server".to_owned());
-    }
-    // List free spares first, because an operator can act on their reasons.
-    let mut spares: Vec<&Host<'a>> = spares.iter().collect();
-    spares.sort_by_key(|it| !it.occupants.is_empty());
-    let explain = |it: &&Host<'a>| Some(format!("{} {}", it.server.name, it.check_as_spare(profile).err()?));
-    let mut reasons: Vec<String> = spares.iter().take(MAX_EXPLAINED).filter_map(explain).collect();
-    reasons.extend((spares.len() > MAX_EXPLAINED).then(|| format!("and {} more", spares.len() - MAX_EXPLAINED)));
-    problem(NO_SPARE, format!("no spare server fits: {}", reasons.join("; ")))
 }
 
 fn too_many(vanished: usize, running: usize) -> MoveProblem {

@@ -3,17 +3,19 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use twinrail_proto::domain::{Name, Profile, Server};
+use twinrail_proto::domain::{Memory, Name, Profile, Server};
 
 /// The servers that are running and have an attached agent.
 pub type Agents = BTreeMap<Name, Offer>;
 
 /// What an agent has found on its server.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, PartialEq)]
 pub struct Offer {
     pub applications: BTreeMap<Name, Defined>,
     /// The network devices that are not vNICs.
     pub own_devices: BTreeSet<Name>,
+    /// The bytes of memory that profiles may declare. `None`: the agent is too old to report it, and all profiles fit.
+    pub memory: Option<u64>,
 }
 
 impl Offer {
@@ -67,6 +69,22 @@ pub(super) enum Misfit<'a> {
     Bandwidth(u64, u64),
     #[error("already has a device named {0}")]
     DeviceName(Name),
+    #[error(
+        "has the device {0} of profile {1}; give one of the vNICs another name with `twinrail vnic update PROFILE/VNIC \
+         --device-name {{profile}}-0`"
+    )]
+    SameDevice(Name, &'a Name),
+    #[error("would have profiles with {} of memory, but has {}", Memory::roughly(*.0), Memory::roughly(*.1))]
+    Memory(u64, u64),
+    #[error("is evacuated until you run `twinrail server refill {0}`")]
+    Evacuated(&'a Name),
+    #[error("is diskless, so it cannot be a shared spare")]
+    DisklessShared,
+    #[error(
+        "has profile {other}, and traffic within a server bypasses the restrictions of profile {restricted}; to allow \
+         that, give {restricted} a --spare-label that this server has"
+    )]
+    Restricted { other: &'a Name, restricted: &'a Name },
     #[error("cannot run the application {0}: {1}")]
     Unusable(&'a Name, String),
     #[error("has profile {0}, from which it is kept apart")]
@@ -84,10 +102,27 @@ pub(super) struct Host<'a> {
     pub occupants: Vec<&'a Profile>,
     /// The bandwidth that one rail has for guarantees, in Mb/s. `None`: all guarantees are admitted.
     pub reservable: Option<u64>,
-    /// The guarantee of each QoS policy.
-    pub guarantees: Arc<BTreeMap<&'a Name, u64>>,
-    /// It may take a profile whose application has recently failed on it.
-    pub is_last_resort: bool,
+    pub policies: Arc<Policies<'a>>,
+    pub leniency: Leniency,
+}
+
+/// What other resources say about a profile's adapters.
+#[derive(Debug, Default)]
+pub struct Policies<'a> {
+    /// The guarantee of each QoS policy, in Mb/s.
+    pub guarantees: BTreeMap<&'a Name, u64>,
+    /// The LANs that restrict the traffic of all their vNICs.
+    pub restricted_lans: BTreeSet<&'a Name>,
+}
+
+/// Which conditions are waived, so that a profile gets a server at all. Each level includes the ones before it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Leniency {
+    Strict,
+    /// The guarantees need not fit.
+    Bandwidth,
+    /// The application may have failed on this server recently.
+    LastResort,
 }
 
 impl<'a> Host<'a> {
@@ -114,18 +149,23 @@ impl<'a> Host<'a> {
         if needed > self.server.max_adapters as usize {
             return Err(Misfit::Full(needed, self.server.max_adapters));
         }
-        let taken = devices(profile).find(|name| self.others(profile).flat_map(devices).any(|it| it == *name));
-        let taken = taken.or_else(|| profile.devices().find(|name| offer.own_devices.contains(name)));
-        taken.map_or(Ok(()), |it| Err(Misfit::DeviceName(it)))?;
+        for name in devices(profile) {
+            if let Some(other) = self.others(profile).find(|other| devices(other).any(|device| device == name)) {
+                return Err(Misfit::SameDevice(name, &other.name));
+            }
+        }
+        if let Some(name) = profile.devices().find(|name| offer.own_devices.contains(name)) {
+            return Err(Misfit::DeviceName(name));
+        }
         let recovery = &profile.application.recovery;
         if let Some(other) = self.others(profile).find(|other| recovery.is_apart_from(&other.application.recovery)) {
             return Err(Misfit::Apart(&other.name));
         }
-        self.check_bandwidth(profile)
+        if self.leniency == Leniency::Strict { self.check_bandwidth(profile) } else { Ok(()) }
     }
 
     fn check_bandwidth(&self, profile: &'a Profile) -> Result<(), Misfit<'a>> {
-        let sum = |it: &Profile| it.adapters().filter_map(|it| self.guarantees.get(it.qos?)).sum::<u64>();
+        let sum = |it: &Profile| it.adapters().filter_map(|it| self.policies.guarantees.get(it.qos?)).sum::<u64>();
         let Some(limit) = self.reservable.filter(|_| sum(profile) > 0) else { return Ok(()) };
         let needed = self.others(profile).chain([profile]).map(sum).sum();
         if needed > limit { Err(Misfit::Bandwidth(needed, limit)) } else { Ok(()) }
@@ -136,13 +176,79 @@ impl<'a> Host<'a> {
         if let Some(other) = self.others(profile).find(|it| self.origin_of(it) != server_of(profile)) {
             return Err(Misfit::Occupied(&other.name));
         }
-        let mut labels = profile.application.spare_labels.iter();
-        if let Some((key, value)) = labels.find(|(key, value)| self.server.labels.get(*key) != Some(value)) {
+        self.check_as_choice(profile)
+    }
+
+    /// The conditions for a shared spare.
+    pub fn check_as_shared(&self, profile: &'a Profile) -> Result<(), Misfit<'a>> {
+        if self.offer.is_some_and(Offer::is_diskless) {
+            return Err(Misfit::DisklessShared);
+        }
+        self.check_as_choice(profile)?;
+        if self.server.evacuated {
+            return Err(Misfit::Evacuated(&self.server.name));
+        }
+        // Profiles that leave one server together have shared a kernel before.
+        for other in self.others(profile).filter(|other| server_of(other) != server_of(profile)) {
+            if let Some(restricted) = [profile, other].into_iter().find(|one| self.needs_own_kernel(one)) {
+                return Err(Misfit::Restricted { other: &other.name, restricted: &restricted.name });
+            }
+        }
+        Ok(())
+    }
+
+    /// The conditions for any server that the cluster chooses, and not an operator.
+    fn check_as_choice(&self, profile: &'a Profile) -> Result<(), Misfit<'a>> {
+        if let Some((key, value)) = self.missing_label(profile) {
             return Err(Misfit::Label(key, value));
         }
         self.check(profile)?;
-        let has_failed = profile.service_state.failed_on.contains(&self.server.name);
-        if has_failed && !self.is_last_resort { Err(Misfit::FailedBefore) } else { Ok(()) }
+        self.check_memory(profile)?;
+        if self.has_failed(profile) && self.leniency < Leniency::LastResort {
+            Err(Misfit::FailedBefore)
+        } else {
+            Ok(())
+        }
+    }
+
+    /// A profile that declares no memory fits everywhere.
+    pub fn check_memory(&self, profile: &'a Profile) -> Result<(), Misfit<'a>> {
+        let needed = self.others(profile).chain([profile]).map(memory_of).sum();
+        match self.offer.and_then(|offer| offer.memory) {
+            Some(limit) if memory_of(profile) > 0 && needed > limit => Err(Misfit::Memory(needed, limit)),
+            _ => Ok(()),
+        }
+    }
+
+    pub fn free_memory(&self) -> u64 {
+        let total = self.offer.and_then(|offer| offer.memory).unwrap_or(0);
+        total.saturating_sub(self.occupants.iter().copied().map(memory_of).sum())
+    }
+
+    /// The least leniency with which the profile could fit.
+    pub fn leniency_for(&self, profile: &'a Profile) -> Leniency {
+        match self.check_bandwidth(profile) {
+            _ if self.has_failed(profile) => Leniency::LastResort,
+            Err(_) => Leniency::Bandwidth,
+            Ok(()) => Leniency::Strict,
+        }
+    }
+
+    fn has_failed(&self, profile: &Profile) -> bool {
+        profile.service_state.failed_on.contains(&self.server.name)
+    }
+
+    fn missing_label(&self, profile: &'a Profile) -> Option<(&'a String, &'a String)> {
+        profile.application.spare_labels.iter().find(|(key, value)| self.server.labels.get(*key) != Some(value))
+    }
+
+    /// Traffic between the addresses of one kernel passes no director, and so no restriction.
+    fn needs_own_kernel(&self, profile: &'a Profile) -> bool {
+        let has_consented = !profile.application.spare_labels.is_empty() && self.missing_label(profile).is_none();
+        let mut vnics = profile.vnics.values().map(|vnic| &vnic.settings);
+        let is_restricted =
+            vnics.any(|vnic| !vnic.restrictions.is_empty() || self.policies.restricted_lans.contains(&vnic.lan));
+        is_restricted && !profile.application.vm && !has_consented
     }
 
     /// Adds those of the profiles that fit on this spare, and returns them.
@@ -175,6 +281,10 @@ impl<'a> Host<'a> {
 
 pub(super) fn server_of(profile: &Profile) -> Option<&Name> {
     profile.binding.as_ref().map(|it| &it.server)
+}
+
+pub(super) fn memory_of(profile: &Profile) -> u64 {
+    profile.application.recovery.memory.bytes()
 }
 
 /// A renamed vNIC occupies its old and its new device name.

@@ -127,6 +127,17 @@ pub enum Verdict {
     },
 }
 
+impl Verdict {
+    /// The verdict on each of `vanished` servers that fall silent together, out of `running`.
+    pub fn of_group(vanished: usize, running: usize) -> Self {
+        if vanished > ALWAYS_PLAUSIBLE && vanished * 3 > running {
+            Self::TooMany { vanished, running }
+        } else {
+            Self::Lost
+        }
+    }
+}
+
 #[derive(Debug, Default)]
 pub struct Watch {
     /// The first and the last moment of the current period with a quorum.
@@ -224,8 +235,8 @@ impl Watch {
         let mut running = servers.len();
         for group in silent.chunk_by(|one, next| together(one.0, next.0)) {
             let vanished = group.len();
-            if vanished > ALWAYS_PLAUSIBLE && vanished * 3 > running {
-                let verdict = Verdict::TooMany { vanished, running };
+            let verdict = Verdict::of_group(vanished, running);
+            if verdict != Verdict::Lost {
                 let held = |vanished_at| Held { vanished_at, at: now, verdict };
                 self.held.extend(group.iter().map(|&(at, server)| (server.clone(), held(at))));
             }

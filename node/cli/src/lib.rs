@@ -45,6 +45,7 @@ use futures::future::LocalBoxFuture;
 use twinrail_proto::grpc::v1;
 
 pub use commands::{ClusterCommand, DirectorCommand, QosCommand, ServerCommand};
+pub use confirm::ask_to_continue;
 pub use help::with_examples;
 pub use options::{CaFile, Format, Options, Precondition};
 pub use output::{render, say, table};
@@ -143,7 +144,6 @@ pub enum Client {
 
 /// One client command.
 #[derive(Debug)]
-#[expect(clippy::large_enum_variant, reason = "a process has one")]
 pub enum Request {
     Client(Client),
     Director(DirectorCommand),

@@ -58,6 +58,10 @@ impl Options {
         self.dry_run
     }
 
+    pub fn skips_confirmation(&self) -> bool {
+        self.yes
+    }
+
     pub fn timeout(&self) -> Duration {
         self.timeout.unwrap_or(DEFAULT_TIMEOUT)
     }

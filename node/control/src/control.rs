@@ -30,7 +30,7 @@ use crate::renewals::Renewals;
 use crate::spares::Spares;
 use crate::uplinks::Uplinks;
 use crate::{
-    AgentEvent, Effect, Event, Impairment, Impairments, Job, Leadership, LostServers, Member, Now, Seen, Store,
+    AgentEvent, Effect, Event, Impairment, Impairments, Job, Leadership, LostServers, Member, Now, Quorum, Seen, Store,
     Troubles, World,
 };
 
@@ -372,6 +372,12 @@ impl Control {
     /// The silent servers that this director does not replace yet, each with the reason.
     pub fn withheld_replacements(&self) -> &BTreeMap<Name, Wait> {
         self.spares.watch.withheld()
+    }
+
+    pub fn quorum(&self) -> Quorum {
+        let voters = || self.members.iter().filter(|(_, member)| member.votes);
+        let running = voters().filter(|(name, member)| self.usable_health(name, member) != Health::Failed);
+        Quorum { voters: voters().count(), running: running.map(|(name, _)| name.clone()).collect() }
     }
 
     pub fn failed_directors(&self) -> BTreeSet<Name> {

@@ -40,6 +40,7 @@ mod leader;
 mod liveness;
 pub mod moves;
 mod now;
+mod outline;
 mod permits;
 mod ports;
 pub mod readdress;
@@ -54,6 +55,7 @@ mod spares;
 #[cfg(test)]
 mod tests;
 mod uplinks;
+pub mod what_if;
 mod world;
 
 pub use agents::{AgentEvent, CutOff, ServerPath};
@@ -66,9 +68,10 @@ pub use grants::{LeaseGrant, LeaseRequest, Refusal};
 pub use impairments::{Impairment, Impairments, Measurements};
 pub use leader::best_leader;
 pub use now::Now;
+pub use outline::Outline;
 pub use permits::{LastPermit, LastPermits, PermitGrant, needs_permit};
 pub use ports::{PortChange, Seen};
 pub use renewals::{Lease, Renewal};
 pub use reports::{Admitted, Report, Serving};
 pub use spares::{LostServers, fleet};
-pub use world::{Trouble, Troubles, World};
+pub use world::{Quorum, Trouble, Troubles, World};

@@ -9,9 +9,9 @@ use std::time::Duration;
 use twinrail_failover::Moment;
 use twinrail_failover::spares::{Agents, Decision, Fleet, Report, Signs, Watch, agree, is_protected};
 use twinrail_proto::domain::{AdapterId, MoveProblem, MoveState, Name, Profile, ProfileMove, Revision};
-use twinrail_raft_store::state::{Link, MoveStep, Operation, State, reservable};
+use twinrail_raft_store::state::{MoveStep, Operation, State};
 
-use crate::{Path, Peer};
+use crate::{Outline, Path, Peer};
 
 /// The interval at which servers are judged. It adds to the time that a replacement takes.
 const LOOK_EVERY: Duration = Duration::from_millis(250);
@@ -57,9 +57,7 @@ pub struct LostServers {
 }
 
 pub fn fleet<'a>(state: &'a State, agents: &'a Agents) -> Fleet<'a> {
-    let guarantees = state.qos_policies().iter().map(|(name, it)| (name, it.value.guarantee().into()));
-    Fleet::new(state.servers().values().map(|it| &it.value), state.profiles().values().map(|it| &it.value), agents)
-        .with_bandwidth(guarantees.collect(), |it| state.link_speed(&Link::ServerRail(it.clone())).map(reservable))
+    Outline::of(state).fleet(agents)
 }
 
 impl Spares {

@@ -68,6 +68,8 @@ pub fn founded(directors: u8) -> State {
             rails: rails(number),
             api_address: format!("d{number}:7400"),
             store_id: None,
+            server: None,
+            labels: Default::default(),
             rail_mbps: None,
             description: Default::default(),
         };
@@ -107,6 +109,8 @@ impl Bench {
             rails,
             spare: false,
             max_adapters: 8,
+            shared_spare: false,
+            evacuated: false,
             forgotten_machines,
             renamed_from,
             key: None,

@@ -41,6 +41,30 @@ pub struct VlanFault {
     pub changed: UnixMillis,
 }
 
+/// The directors that vote.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Quorum {
+    pub voters: usize,
+    /// The voters that have not failed.
+    pub running: BTreeSet<Name>,
+}
+
+impl Quorum {
+    pub fn exists(&self) -> bool {
+        self.running.len() * 2 > self.voters
+    }
+
+    pub fn losses_tolerated(&self) -> usize {
+        self.running.len().saturating_sub(self.voters / 2 + 1)
+    }
+
+    pub fn without<'a>(&self, lost: impl IntoIterator<Item = &'a Name>) -> Self {
+        let mut rest = self.clone();
+        lost.into_iter().for_each(|director| _ = rest.running.remove(director));
+        rest
+    }
+}
+
 /// What a director knows about the other machines in addition to the replicated state.
 #[derive(Debug, PartialEq)]
 pub struct World {
@@ -132,7 +156,7 @@ impl World {
         state.sans().values().map(|it| &it.value).filter(is_off).map(|it| &it.name).collect()
     }
 
-    fn health(&self, director: &Director) -> Health {
+    pub(crate) fn health(&self, director: &Director) -> Health {
         self.health.get(&director.name).copied().unwrap_or(Health::Failed)
     }
 

@@ -162,6 +162,7 @@ impl Director {
             control,
             peers,
             agents: AgentHub::default(),
+            coverage: Default::default(),
             claims: ClaimBook::default(),
             waits_for: Mutex::default(),
             remembering: Default::default(),

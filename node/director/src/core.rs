@@ -23,6 +23,7 @@ use super::monitor::shared::Monitor;
 use super::raft::members::Members;
 use super::raft::peers::Peers;
 use super::servers::claims::ClaimBook;
+use super::servers::coverage::CoverageCache;
 use super::servers::hub::AgentHub;
 use super::serving::frame_path::FramePath;
 use super::traffic::meter::Rates;
@@ -79,6 +80,7 @@ pub struct Handles {
     /// What the other directors say of their stores.
     pub peers: Peers,
     pub agents: AgentHub,
+    pub coverage: CoverageCache,
     /// Machines that ask for the names of others.
     pub claims: ClaimBook,
     /// What this director waits for before it belongs to a cluster.

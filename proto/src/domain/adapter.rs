@@ -173,6 +173,10 @@ pub struct Binding {
     /// then on another machine, and cannot acknowledge a release.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub former_machine: Option<String>,
+    /// The servers from which automatic moves and evacuations have taken the profile, oldest first. After a return, the
+    /// last one is the present server, so that the profile remains displaced if it fails to start there.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub displaced_from: Vec<Name>,
 }
 
 /// A server that has a virtual machine's devices before the profile arrives. No director serves them yet.
@@ -206,7 +210,18 @@ impl Binding {
             prepared: None,
             claims: Claims::default(),
             former_machine: None,
+            displaced_from: Vec::new(),
         }
+    }
+
+    /// Whether a move or an undeployment has been requested.
+    pub fn is_leaving(&self) -> bool {
+        self.phase != BindingPhase::Active || self.pending.is_some() || self.prepared.is_some()
+    }
+
+    /// The servers whose refill brings the profile back.
+    pub fn origins(&self) -> impl Iterator<Item = &Name> {
+        self.displaced_from.iter().filter(|server| **server != self.server)
     }
 
     /// See [`PendingRelease::stopping_since`].

@@ -88,6 +88,11 @@ pub struct Director {
     pub rail_mbps: Option<u32>,
     #[serde(default, skip_serializing_if = "Description::is_empty")]
     pub description: Description,
+    /// The server on the same machine. It need not exist.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub server: Option<Name>,
+    #[serde(default, skip_serializing_if = "Labels::is_empty")]
+    pub labels: Labels,
 }
 
 /// A machine that uses adapters. `servers/{name}`.
@@ -118,6 +123,12 @@ pub struct Server {
     pub rail_mbps: Option<u32>,
     #[serde(default, skip_serializing_if = "Description::is_empty")]
     pub description: Description,
+    /// It runs its own profiles, and takes those of other servers while it has room. Excludes `spare`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub shared_spare: bool,
+    /// From an evacuation until a refill, or until an operator puts a profile on it. A shared spare then takes nothing.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub evacuated: bool,
 }
 
 impl Server {

@@ -15,6 +15,7 @@ mod failover;
 mod grace;
 mod identity;
 mod ip;
+mod memory;
 mod mount_option;
 mod name;
 mod network;
@@ -48,6 +49,7 @@ pub use grace::{QuorumGrace, QuorumGraceError};
 pub use identity::{IdentityError, MacAddress, Wwn};
 pub use ip::{HostAddress, IpError, IpRoute, Prefix, addresses_in};
 pub use ipnet::IpNet;
+pub use memory::{Memory, MemoryError};
 pub use mount_option::{MountOption, MountOptionError};
 pub use name::{Name, NameError};
 pub use network::{Mtu, NetworkError, VlanId, VlanMode};
@@ -55,7 +57,7 @@ pub use number::{AdapterId, DirectorId, Epoch, Revision};
 pub use problem::{Acknowledgement, ClusterProblem, ProblemKey, Severity};
 pub use quality::{Grade, PacketCounts, PathGrades, PathQuality, PathReading, SequenceGaps};
 pub use recovery::{
-    DEFAULT_RESTARTS, MAX_DEPENDENCIES, MAX_RECOVERY_MOVES, MAX_RESTARTS, OnFailure, Recovery, ServiceState,
+    DEFAULT_RESTARTS, MAX_DEPENDENCIES, MAX_RECOVERY_MOVES, MAX_RESTARTS, OnFailure, Priority, Recovery, ServiceState,
 };
 pub use resource::{Lan, Pool, PoolRanges, QosPolicy, Resource, ResourceKey, ResourceKind, Template, TemplateMode};
 pub use restrictions::{LanLimits, MAX_RESTRICTION_ENTRIES, Restrictions, VlanSet, VlanSetError};

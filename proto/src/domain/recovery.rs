@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use derive_more::Display;
 use serde::{Deserialize, Serialize};
 
-use super::{Name, QuorumGrace, Revision};
+use super::{Memory, Name, QuorumGrace, Revision};
 
 pub const DEFAULT_RESTARTS: u32 = 3;
 pub const MAX_RESTARTS: u32 = 100;
@@ -32,6 +32,32 @@ pub struct Recovery {
     /// The profiles that the service needs.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub after: BTreeSet<Name>,
+    /// What the profile needs on a server.
+    #[serde(skip_serializing_if = "Memory::is_none")]
+    pub memory: Memory,
+    #[serde(skip_serializing_if = "Priority::is_normal")]
+    pub priority: Priority,
+}
+
+/// The order in which profiles get the room on spares. The first sorts lowest.
+#[derive(Clone, Copy, Debug, Default, Display, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Priority {
+    #[display("high")]
+    High,
+    #[default]
+    #[display("normal")]
+    Normal,
+    #[display("low")]
+    Low,
+}
+
+impl Priority {
+    pub const ALL: [Self; 3] = [Self::High, Self::Normal, Self::Low];
+
+    pub fn is_normal(&self) -> bool {
+        *self == Self::Normal
+    }
 }
 
 #[derive(Clone, Copy, Debug, Default, Display, PartialEq, Eq, Serialize, Deserialize)]
@@ -85,6 +111,8 @@ impl Recovery {
             maintenance: self.maintenance || other.maintenance,
             quorum_grace: other.quorum_grace.or(self.quorum_grace),
             after: &self.after | &other.after,
+            memory: if other.memory.is_none() { self.memory } else { other.memory },
+            priority: if other.priority.is_normal() { self.priority } else { other.priority },
         }
     }
 
@@ -98,6 +126,8 @@ impl Recovery {
             maintenance: self.maintenance && !other.maintenance,
             quorum_grace: self.quorum_grace.filter(|_| other.quorum_grace.is_none()),
             after: &self.after - &other.after,
+            memory: if other.memory.is_none() { self.memory } else { Memory::NONE },
+            priority: if other.priority.is_normal() { self.priority } else { Priority::Normal },
         }
     }
 }

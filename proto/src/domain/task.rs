@@ -10,7 +10,7 @@ pub struct Task {
     pub goal: Goal,
     pub actor: String,
     pub began: UnixMillis,
-    /// The evacuation or upgrade of which this task is a part.
+    /// The evacuation, refill or upgrade of which this task is a part.
     pub parent: Option<Revision>,
     pub end: Option<TaskEnd>,
     pub dismissed: bool,
@@ -23,6 +23,7 @@ pub enum Goal {
     Undeploy { profile: Name },
     Move { profile: Name, to: Name },
     Evacuate { server: Name, to: Option<Name> },
+    Refill { server: Name },
     Drain { director: Name },
     Upgrade(Box<Upgrade>),
 }
@@ -65,7 +66,7 @@ impl Goal {
             Self::Deploy { profile, .. } | Self::Undeploy { profile } | Self::Move { profile, .. } => {
                 Some((ResourceKind::Profile, profile))
             }
-            Self::Evacuate { server, .. } => Some((ResourceKind::Server, server)),
+            Self::Evacuate { server, .. } | Self::Refill { server } => Some((ResourceKind::Server, server)),
             Self::Drain { director } => Some((ResourceKind::Director, director)),
             Self::Upgrade(_) => None,
         }
@@ -80,7 +81,7 @@ impl Goal {
         match self {
             Self::Deploy { server: to, .. } | Self::Move { to, .. } => Some(to),
             Self::Evacuate { to, .. } => to.as_ref(),
-            Self::Undeploy { .. } | Self::Drain { .. } | Self::Upgrade(_) => None,
+            Self::Undeploy { .. } | Self::Refill { .. } | Self::Drain { .. } | Self::Upgrade(_) => None,
         }
     }
 
@@ -99,6 +100,7 @@ impl Goal {
             Self::Evacuate { server, to } => {
                 to.iter_mut().chain([server]).for_each(|name| follow(ResourceKind::Server, name));
             }
+            Self::Refill { server } => follow(ResourceKind::Server, server),
             Self::Drain { director } => follow(ResourceKind::Director, director),
             Self::Upgrade(upgrade) => {
                 upgrade.remaining.iter_mut().for_each(|name| follow(ResourceKind::Director, name));

@@ -74,6 +74,7 @@ fn profile(phase: BindingPhase) -> Profile {
         binding: Some(Binding {
             claims: Default::default(),
             former_machine: None,
+            displaced_from: Vec::new(),
             server: name("s1"),
             phase,
             renamed: Renamed::default(),
@@ -100,6 +101,8 @@ fn director() {
             rails: rails(),
             api_address: "192.0.2.1:7400".into(),
             store_id: Some("5f0c".into()),
+            server: None,
+            labels: Default::default(),
             rail_mbps: None,
             description: Default::default(),
         };
@@ -116,6 +119,8 @@ fn server() {
         rails,
         spare: true,
         max_adapters: 64,
+        shared_spare: false,
+        evacuated: false,
         forgotten_machines: Vec::new(),
         key: None,
         renamed_from: None,

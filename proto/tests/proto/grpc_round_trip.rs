@@ -44,6 +44,8 @@ fn director() -> impl Strategy<Value = Director> {
             rails,
             api_address,
             store_id: None,
+            server: None,
+            labels: Default::default(),
             rail_mbps: None,
             description: description(),
         },
@@ -64,6 +66,8 @@ fn server() -> impl Strategy<Value = Server> {
             rails,
             spare,
             max_adapters,
+            shared_spare: !spare && max_adapters % 2 == 0,
+            evacuated: false,
             forgotten_machines: Vec::new(),
             key: None,
             renamed_from: None,
@@ -200,15 +204,25 @@ fn recovery() -> impl Strategy<Value = Recovery> {
     let after = prop::collection::btree_set(name(), 0..3);
     let parts =
         (on_failure, prop::option::of(1..=MAX_RESTARTS), prop::option::of(name()), any::<[bool; 2]>(), grace, after);
-    parts.prop_map(|(on_failure, max_restarts, apart, [spare_old_server, maintenance], quorum_grace, after)| Recovery {
-        quorum_grace,
-        on_failure,
-        max_restarts,
-        apart,
-        spare_old_server,
-        maintenance,
-        after,
-    })
+    let memory = prop_oneof![Just(0), 1u64 << 20..1 << 50].prop_map(|bytes| Memory::try_from(bytes).unwrap());
+    let parts = (parts, memory, prop::sample::select(Priority::ALL.to_vec()));
+    parts.prop_map(
+        |(
+            (on_failure, max_restarts, apart, [spare_old_server, maintenance], quorum_grace, after),
+            memory,
+            priority,
+        )| Recovery {
+            memory,
+            priority,
+            quorum_grace,
+            on_failure,
+            max_restarts,
+            apart,
+            spare_old_server,
+            maintenance,
+            after,
+        },
+    )
 }
 
 fn application() -> impl Strategy<Value = Application> {

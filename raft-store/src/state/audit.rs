@@ -119,6 +119,8 @@ fn describe(operation: &Operation) -> (&'static str, String, String) {
         CreateServer(it) => on("create", ResourceKind::Server, &it.name),
         UpdateServer { server, .. } => on("update", ResourceKind::Server, &server.name),
         ForgetMachine { server, .. } => on("forget the machine of", ResourceKind::Server, server),
+        SetEvacuated { server, evacuated: true } => on("begin to evacuate", ResourceKind::Server, server),
+        SetEvacuated { server, evacuated: false } => on("begin to refill", ResourceKind::Server, server),
         DeleteServer { name, .. } => on("delete", ResourceKind::Server, name),
         AttachServer { name, .. } => on("attach", ResourceKind::Server, name),
         JoinServer { name, .. } => on("join", ResourceKind::Server, name),
@@ -209,6 +211,7 @@ fn describe_ca_change(change: &CaChange) -> (&'static str, String, String) {
 fn describe_task_change(change: &TaskChange) -> (&'static str, String, String) {
     match change {
         TaskChange::BeginEvacuation { server, .. } => ("evacuate", format!("servers/{server}"), String::new()),
+        TaskChange::BeginRefill { server, .. } => ("refill", format!("servers/{server}"), String::new()),
         TaskChange::BeginUpgrade(upgrade) => {
             ("upgrade", "cluster".to_owned(), format!(" to {}", cut(&upgrade.version)))
         }

@@ -215,6 +215,8 @@ mod tests {
             rails,
             api_address: String::new(),
             store_id: None,
+            server: None,
+            labels: Default::default(),
             rail_mbps: None,
             description: Default::default(),
         }

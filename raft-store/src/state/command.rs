@@ -167,6 +167,11 @@ pub enum Operation {
         server: Name,
         if_match: Option<Revision>,
     },
+    /// Marks a server before its profiles are evacuated, or removes the mark before it is refilled.
+    SetEvacuated {
+        server: Name,
+        evacuated: bool,
+    },
     /// Rejected while a profile is bound to the server or moving to it.
     DeleteServer {
         name: Name,

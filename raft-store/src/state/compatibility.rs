@@ -58,7 +58,8 @@ impl Vocabulary {
     /// restrictions of adapters, and the rotation of the CA.
     pub const RELEASE_0_4: Self = Self(14);
     /// The volumes of mounts, updates that keep a QoS policy's description, fallbacks among successors, dependencies
-    /// between profiles, raw disks, and the return of an application that a move did not help.
+    /// between profiles, raw disks, the return of an application that a move did not help, shared spares, declared
+    /// memory and priorities, and directors beside servers.
     pub const RELEASE_0_5: Self = Self(15);
     pub const NEWEST: Self = Self::RELEASE_0_5;
 
@@ -97,6 +98,8 @@ pub mod rules {
     pub const EXPLICIT_GATEWAYS: u8 = REPLACED_MACHINES;
     /// A reduction of the quorum grace records the profiles that it affects.
     pub const FORMER_GRACE_BY_PROFILE: u8 = REPLACED_MACHINES;
+    /// A binding records the servers from which automatic moves and evacuations have taken the profile.
+    pub const DISPLACEMENTS: u8 = REPLACED_MACHINES;
     pub const NEWEST: u8 = super::RULES[0].1;
 }
 

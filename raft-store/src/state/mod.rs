@@ -182,6 +182,12 @@ impl State {
             .map(|it| &it.value)
     }
 
+    /// The director on the same machine as this server.
+    pub fn director_beside(&self, server: &Name) -> Option<&Director> {
+        let mut directors = self.directors().values().map(|stored| &stored.value);
+        directors.find(|director| director.server.as_ref() == Some(server))
+    }
+
     /// The user who has this key. `name` comes from the certificate and is only a hint: the user may have been renamed.
     pub fn user_with(&self, key: KeyId, name: &Name) -> Option<&User> {
         let named = self.users().get(name).into_iter();

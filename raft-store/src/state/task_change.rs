@@ -12,6 +12,11 @@ pub enum TaskChange {
         to: Option<Name>,
         parts: Vec<Revision>,
     },
+    /// The same for the moves that bring profiles back.
+    BeginRefill {
+        server: Name,
+        parts: Vec<Revision>,
+    },
     /// Rejected while another upgrade is running.
     BeginUpgrade(Box<Upgrade>),
     /// Rejected if the task has ended.

@@ -44,6 +44,7 @@ impl Operation {
             Self::ChangeTask(TaskChange::BeginEvacuation { server, to, .. }) => {
                 Goal::Evacuate { server: server.clone(), to: to.clone() }
             }
+            Self::ChangeTask(TaskChange::BeginRefill { server, .. }) => Goal::Refill { server: server.clone() },
             Self::ChangeTask(TaskChange::BeginUpgrade(upgrade)) => Goal::Upgrade(upgrade.clone()),
             _ => return None,
         })
@@ -140,17 +141,17 @@ impl State {
 
     fn change_task(&mut self, change: &TaskChange) {
         match change {
-            TaskChange::BeginEvacuation { server, to: _, parts } => {
+            TaskChange::BeginEvacuation { server, to: _, parts } | TaskChange::BeginRefill { server, parts } => {
                 let Some((id, _)) = self.unfinished_task_of(Some((ResourceKind::Server, server))) else { return };
                 for (part, task) in &mut self.record.tasks {
                     if parts.contains(part) {
                         task.parent = Some(id);
                     } else if task.dismissed {
-                        // The evacuation was repeated, and has a new attempt for this profile.
+                        // The request was repeated, and has a new attempt for this profile.
                         task.parent.take_if(|parent| *parent == id);
                     }
                 }
-                self.end_evacuation(id);
+                self.end_group(id);
             }
             TaskChange::BeginUpgrade(_) => {}
             TaskChange::AdvanceUpgrade { task, upgrade } => {
@@ -218,12 +219,12 @@ impl State {
         let Some(task) = self.record.tasks.get_mut(&id).filter(|task| task.end.is_none()) else { return };
         task.end = Some(TaskEnd { at: self.record.last_at, result });
         if let Some(parent) = task.parent.filter(|_| task.goal.profile().is_some()) {
-            self.end_evacuation(parent);
+            self.end_group(parent);
         }
     }
 
-    /// An evacuation ends with its last move, and has the result of the worst one.
-    fn end_evacuation(&mut self, id: Revision) {
+    /// An evacuation or a refill ends with its last move, and has the result of the worst one.
+    fn end_group(&mut self, id: Revision) {
         let Some(results) = self.parts_of(id).map(Task::result).collect::<Option<Vec<_>>>() else { return };
         let result = match self.parts_of(id).find_map(Task::failure) {
             Some(cause) => TaskResult::Failed(cause.clone()),

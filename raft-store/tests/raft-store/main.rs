@@ -4,6 +4,7 @@ mod state_applications;
 mod state_bandwidth;
 mod state_ca_rotation;
 mod state_delegation;
+mod state_displacements;
 mod state_golden;
 mod state_grace;
 mod state_limits;

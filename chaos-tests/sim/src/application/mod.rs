@@ -82,7 +82,7 @@ pub struct Machine {
     permit: Option<(u64, Permit)>,
     held: Option<Permit>,
     /// What the agent has stored.
-    record: Record,
+    pub record: Record,
     may_run: bool,
     agent: Option<Agent>,
 }

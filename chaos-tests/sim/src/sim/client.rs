@@ -180,7 +180,7 @@ impl Client {
         // Frequent moves would take the profiles off a lost server before a spare is needed.
         // They would also replace most moves of services before these end.
         let changes_from = match ctx.params {
-            Params { spare_servers: 1.., .. } => 950,
+            Params { spare_servers: 1.., .. } | Params { compact: true, .. } => 950,
             Params { services: true, .. } => 850,
             _ => 700,
         };

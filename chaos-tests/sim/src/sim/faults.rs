@@ -62,7 +62,7 @@ pub fn draw(rng: &mut Rng, params: &Params, only: &[Kind]) -> Vec<Fault> {
             Fault { at_ms, kind, arguments, for_ms: for_ms.min(last - at_ms) }
         })
         .collect();
-    faults.extend(server_losses(rng, params, only));
+    faults.extend(server_losses(rng, params, only).into_iter().flat_map(|loss| of_machine(loss, params)));
     faults.extend(quorum_losses(rng, params, only));
     brown_outs(&mut faults, params);
     restarts_in_pauses(&mut faults, params);
@@ -106,7 +106,7 @@ fn draw_arguments(rng: &mut Rng, kind: Kind, params: &Params) -> (Vec<Argument>,
 fn server_losses(rng: &mut Rng, params: &Params, only: &[Kind]) -> Vec<Fault> {
     let kinds = [Kind::Power, Kind::Freeze, Kind::Isolate, Kind::Kill];
     let kinds: Vec<Kind> = kinds.into_iter().filter(|it| only.is_empty() || only.contains(it)).collect();
-    let count = if params.spare_servers == 0 || kinds.is_empty() { 0 } else { rng.between(2, 4) };
+    let count = if !params.has_spares() || kinds.is_empty() { 0 } else { rng.between(2, 4) };
     // A spare starts a service only after its permit has ended, and the old server must still be cut off then.
     let longer_ms = if params.steady_services { [7_000; 4] } else { [0, 400, 1_500, 3_000] };
     let loss = |_| {
@@ -116,6 +116,17 @@ fn server_losses(rng: &mut Rng, params: &Params, only: &[Kind]) -> Vec<Fault> {
         Fault { at_ms, kind: *rng.pick(&kinds), arguments, for_ms }
     };
     (0..count).map(loss).collect()
+}
+
+/// In a compact world, the director on a server's machine is lost with it.
+fn of_machine(loss: Fault, params: &Params) -> Vec<Fault> {
+    let [server @ Argument::Server(number)] = loss.arguments[..] else { return vec![loss] };
+    let director = Argument::Director(number);
+    match loss.kind {
+        Kind::Power if params.compact => vec![Fault { arguments: vec![director], ..loss.clone() }, loss],
+        Kind::Isolate if params.compact => vec![Fault { kind: Kind::Split, arguments: vec![director, server], ..loss }],
+        _ => vec![loss],
+    }
 }
 
 /// In a world with a grace, directors lack a quorum for longer than a lease: most of them lose power, or a minority is

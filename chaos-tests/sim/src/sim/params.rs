@@ -39,6 +39,8 @@ pub struct Params {
     pub servers: u8,
     /// The last of the `servers`.
     pub spare_servers: u8,
+    /// All servers are shared spares, and each shares its machine with the director of the same number.
+    pub compact: bool,
     pub profiles: u8,
     /// The first of the `profiles`: virtual machines, which also move live.
     pub vms: u8,
@@ -69,6 +71,7 @@ impl Params {
             witnesses,
             servers: rng.between(2, 3) as u8,
             spare_servers: 0,
+            compact: false,
             profiles: rng.between(3, 5) as u8,
             vms: 0,
             services: false,
@@ -99,15 +102,15 @@ impl Params {
         self.with_kernels(seed).with_spare_servers(seed).with_services(seed).with_vms(seed).with_grace(seed)
     }
 
-    /// Every fifth world has two spare servers, and profiles that ask for them.
+    /// Every fifth world has two spare servers, and every tenth has shared ones. Their profiles ask for a spare.
     pub fn with_spare_servers(self, seed: u64) -> Self {
         let spare_servers = if seed % 5 == 2 { 2 } else { 0 };
-        Self { servers: self.servers + spare_servers, spare_servers, ..self }
+        Self { servers: self.servers + spare_servers, spare_servers, compact: matches!(seed % 20, 9 | 14), ..self }
     }
 
     /// These seeds include every mix of datapaths, and worlds with spare servers.
     pub fn with_services(self, seed: u64) -> Self {
-        Self { services: matches!(seed % 10, 2 | 6 | 9), steady_services: seed % 20 == 12, ..self }
+        Self { services: matches!(seed % 10, 2 | 6 | 9), steady_services: seed % 20 == 12 || seed % 40 == 9, ..self }
     }
 
     /// These seeds include every mix of datapaths, and worlds with spare servers.
@@ -128,6 +131,10 @@ impl Params {
     /// Whether the grace outlasts the run.
     pub fn has_long_grace(&self) -> bool {
         self.grace.duration().as_secs() == u64::from(GRACES[1])
+    }
+
+    pub fn has_spares(&self) -> bool {
+        self.spare_servers > 0 || self.compact
     }
 
     pub fn ordinary_servers(&self) -> u8 {

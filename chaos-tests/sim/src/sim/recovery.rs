@@ -2,13 +2,15 @@
 //!
 //! * A service that breaks on every server but the last free spare reaches that spare.
 //! * After an outside fault that breaks a service everywhere, it holds no spare on which it has never started.
-//! * When all faults have ended, every application that can run does so within 90 s.
+//! * When all faults have ended, every application that can run does so within 90 s. A start that hangs adds its timeout.
 
 use twinrail_proto::domain::{Name, OnFailure, Profile};
 
 use super::invariants::RECOVERY_BOUND;
 use super::queue::{MILLI, Nanos, SECOND};
+use super::server::Server;
 use super::world::World;
+use crate::application::TIMEOUTS;
 
 /// For two moves, each of which may wait for a dead director's lease.
 const RUNS_WITHIN: Nanos = 15 * SECOND;
@@ -53,10 +55,11 @@ pub fn break_service_everywhere(world: &mut World) {
 pub fn await_services(world: &mut World) {
     world.servers.iter_mut().for_each(|server| server.break_service(None));
     let since = world.ctx.now;
+    let has_hung_start = world.servers.iter().any(Server::has_hung_start);
+    let within = ALL_RUN_WITHIN + if has_hung_start { TIMEOUTS.command.as_nanos() as Nanos } else { 0 };
     while let Some(profile) = first_down(world) {
-        if world.ctx.now > since + ALL_RUN_WITHIN {
-            let detail =
-                format!("the service of {profile} does not run {} s after the last fault", ALL_RUN_WITHIN / SECOND);
+        if world.ctx.now > since + within {
+            let detail = format!("the service of {profile} does not run {} s after the last fault", within / SECOND);
             return world.ctx.judge.found(world.ctx.now, RECOVERY_BOUND, detail);
         }
         if !world.run_until(world.ctx.now + LOOK_EVERY) {

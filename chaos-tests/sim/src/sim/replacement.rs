@@ -55,7 +55,8 @@ pub fn lose_server(world: &mut World) -> Option<Nanos> {
 /// A server with its protected profiles.
 fn victim(world: &World) -> Option<(Name, Vec<Name>)> {
     let state = &world.newest().state;
-    state.servers().values().find(|it| it.value.spare && state.profiles_on(&it.value.name).next().is_none())?;
+    let is_free = |server: &Name| state.profiles_on(server).next().is_none();
+    state.servers().values().find(|it| it.value.shared_spare || it.value.spare && is_free(&it.value.name))?;
     let protected =
         |server| state.profiles_on(server).filter(|it| is_protected(it)).map(|it| it.name.clone()).collect();
     state.servers().keys().map(|it| (it.clone(), protected(it))).find(|(_, it): &(_, Vec<Name>)| !it.is_empty())

@@ -119,7 +119,7 @@ fn run(options: &Options, judge: Judge) -> Outcome {
         if healed.is_some() {
             await_services(&mut world);
         }
-        if healed.is_some() && world.ctx.params.spare_servers > 0 {
+        if healed.is_some() && world.ctx.params.has_spares() {
             free_spares(&mut world);
             replacement = world.run_until(world.ctx.now + CALM).then(|| lose_server(&mut world)).flatten();
         }
@@ -131,7 +131,7 @@ fn run(options: &Options, judge: Judge) -> Outcome {
             without_quorum = lose_quorum(&mut world, &mut chance);
             healed = healed.filter(|_| heal(&mut world, None).is_some());
         }
-        if healed.is_some() && world.ctx.params.services && world.ctx.params.spare_servers > 0 {
+        if healed.is_some() && world.ctx.params.services && world.ctx.params.has_spares() {
             free_spares(&mut world);
             if world.run_until(world.ctx.now + 2 * CALM) {
                 match options.seed % OUTSIDE_FAULT_EVERY == 2 {

@@ -1,161 +1,8 @@
-//! Clusters are written as `NAME OPTION…`, separated by commas. Servers s1 to s3 always exist. Names that begin with
-//! `x` are spares; all others are profiles, with their server as the first option.
+//! Dedicated spares, and what all choices of a server have in common.
 
-use std::time::Duration;
-
-use twinrail_proto::domain::{
-    AdapterId, Application, Binding, BindingPhase, MacAddress, MacSource, MoveState, OnServerLoss, PendingRelease,
-    Prepared, Profile, ProfileMove, Server, ServiceState, Vnic, VnicSettings,
-};
-
-use crate::spares::{Agents, Decision, Defined, Fleet, Loss, NO_SPARE, Report, TOO_MANY_SERVERS_LOST, Verdict};
+use super::cluster::{Cluster, lost, show};
+use crate::spares::{Decision, TOO_MANY_SERVERS_LOST, Verdict};
 use crate::testing::name;
-
-#[derive(Default)]
-struct Cluster {
-    servers: Vec<Server>,
-    profiles: Vec<Profile>,
-    agents: Agents,
-}
-
-impl Cluster {
-    fn parse(text: &str) -> Self {
-        let mut cluster = Self::default();
-        for item in ["s1", "s2", "s3"].into_iter().chain(text.split(", ")) {
-            match item.split(' ').collect::<Vec<_>>()[..] {
-                [server, ref options @ ..] if server.starts_with(['s', 'x']) => cluster.add_server(server, options),
-                [called, server, ref options @ ..] => cluster.profiles.push(profile(called, server, options)),
-                _ => panic!("{item}"),
-            }
-        }
-        cluster
-    }
-
-    fn add_server(&mut self, called: &str, options: &[&str]) {
-        let (machine_id, rails, forgotten_machines, renamed_from, key, labels) = Default::default();
-        let (name_, spare, max_adapters) = (name(called), called.starts_with('x'), 8);
-        let mut server = Server {
-            name: name_,
-            machine_id,
-            rails,
-            spare,
-            max_adapters,
-            forgotten_machines,
-            renamed_from,
-            key,
-            labels,
-            rail_mbps: None,
-            description: Default::default(),
-        };
-        let offer = self.agents.entry(name(called)).or_default();
-        for (key, value) in options.iter().filter_map(|it| it.split_once('=')) {
-            match key {
-                "mbps" => server.rail_mbps = value.parse().ok(),
-                "room" => server.max_adapters = value.parse().unwrap(),
-                "app" | "exclusive" => {
-                    offer
-                        .applications
-                        .insert(name(value), Defined { is_exclusive: key == "exclusive", ..Defined::default() });
-                }
-                "diskless" => _ = offer.applications.insert(name(value), Defined { boots: true, ..Defined::default() }),
-                "uid" => offer.applications.values_mut().for_each(|defined| defined.uid = value.parse().ok()),
-                "defect" => offer.applications.values_mut().for_each(|defined| defined.defect = Some(value.into())),
-                "device" => _ = offer.own_devices.insert(name(value)),
-                _ => _ = server.labels.insert(key.to_owned(), value.to_owned()),
-            }
-        }
-        self.agents.retain(|it, _| *it != server.name || !options.contains(&"off"));
-        self.servers.push(server);
-    }
-
-    fn fleet(&self) -> Fleet<'_> {
-        let policies = self.profiles.iter().flat_map(Profile::adapters).filter_map(|it| Some((it.qos?, 50)));
-        Fleet::new(self.servers.iter(), self.profiles.iter(), &self.agents).with_bandwidth(policies.collect(), |of| {
-            self.servers.iter().find(|it| it.name == *of)?.rail_mbps.map(u64::from)
-        })
-    }
-}
-
-/// A protected profile with one vNIC, which is named like the profile.
-fn profile(called: &str, server: &str, options: &[&str]) -> Profile {
-    let (mac, settings) = (MacAddress::from_u64(2 << 40).unwrap(), VnicSettings::on(name("prod")));
-    let (home, addresses, device_name, renamed, since, pending, mut last_move) = Default::default();
-    let (id, mac_source) = (AdapterId(1), MacSource::Fixed(mac));
-    let mut vnic = Vnic { name: name(called), id, mac, mac_source, settings, home, addresses, device_name };
-    let mut binding = Binding {
-        server: name(server),
-        phase: BindingPhase::Active,
-        renamed,
-        since,
-        pending,
-        prepared: None,
-        claims: Default::default(),
-        former_machine: None,
-    };
-    let mut service_state = ServiceState::default();
-    let mut application = Application { on_server_loss: OnServerLoss::Spare, ..Application::default() };
-    for (key, value) in options.iter().map(|it| it.split_once('=').unwrap_or((it, ""))) {
-        let to = value.parse().ok();
-        match key {
-            "unprotected" => application.on_server_loss = OnServerLoss::Stay,
-            "app" => application.service = to,
-            "uid" => binding.claims.uid = value.parse().ok(),
-            "apart" => application.recovery.apart = to,
-            "maintenance" => application.recovery.maintenance = true,
-            "failed" => service_state.failed_on.extend(to),
-            "min50" => vnic.settings.qos = Some(name(key)),
-            "device" => vnic.device_name = to,
-            "prepared" => binding.prepared = to.map(|server| Prepared { server, since: Default::default() }),
-            "releasing" => binding.phase = BindingPhase::Releasing { to },
-            "pending" => binding.pending = Some(PendingRelease { to, force: false, stopping_since: None }),
-            "from" => {
-                let (from, to, state) = (name(value), Some(name(server)), MoveState::Done);
-                let (server_lost, began, steps, problem) = Default::default();
-                last_move = Some(Box::new(ProfileMove {
-                    from,
-                    to,
-                    state,
-                    server_lost,
-                    live: false,
-                    began,
-                    steps,
-                    problem,
-                    failure: None,
-                }));
-            }
-            _ => _ = application.spare_labels.insert(key.to_owned(), value.to_owned()),
-        }
-    }
-    let (vnics, binding) = ([(name(called), vnic)].into(), Some(binding));
-    Profile {
-        name: name(called),
-        template: None,
-        vnics,
-        vhbas: [].into(),
-        binding,
-        application,
-        last_move,
-        service_state,
-        volumes: Vec::new(),
-        description: Default::default(),
-    }
-}
-
-fn lost(servers: &str, verdict: Verdict) -> Report {
-    servers.split(' ').map(|it| (name(it), Loss { verdict, silent: Duration::ZERO, was_heard: true })).collect()
-}
-
-fn show(mut decisions: Vec<Decision<'_>>) -> String {
-    decisions.sort_by_key(|it| &it.profile.name);
-    let line = |Decision { profile, target }: Decision<'_>| match target {
-        Ok(target) => format!("{} {target}", profile.name),
-        Err(problem) => {
-            assert_eq!(problem.reason, NO_SPARE);
-            format!("{}: {}", profile.name, problem.text.trim_start_matches("no spare server fits: "))
-        }
-    };
-    decisions.into_iter().map(line).collect::<Vec<_>>().join(", ")
-}
 
 #[test]
 fn a_profile_goes_only_to_a_spare_that_fits() {
@@ -170,7 +17,11 @@ fn a_profile_goes_only_to_a_spare_that_fits() {
         ("x1 app=web, a s1 app=web, b s1 app=web", "a x1, b x1"),
         ("x1 exclusive=db, a s1 app=db, b s1 app=db", "a x1, b: x1 already runs the application db for profile a"),
         ("x1 room=1, a s1, b s1", "a x1, b: x1 would have 2 adapters, but allows 1"),
-        ("x1, a x1 from=s1, b s1 device=a", "b: x1 already has a device named a"),
+        ("x1 device=a, a s1", "a: x1 already has a device named a"),
+        ("x1 gib=8, a s1 gib=16", "a: x1 would have profiles with 16 GiB of memory, but has 8 GiB"),
+        ("x1 gib=8, x2 gib=16, a s1 gib=16", "a x2"),
+        ("x1, a s1 gib=16", "a x1"),
+        ("x1 room=1, a s1, b s1 high", "a: x1 would have 2 adapters, but allows 1, b x1"),
         ("x1, a s1, b x1 from=s2", "a: x1 is in use by profile b"),
         ("x1, a s1, b x1 unprotected", "a: x1 is in use by profile b"),
         ("x1, a s1, b s2 releasing=x1", "a: x1 is in use by profile b"),
@@ -221,6 +72,7 @@ fn servers_that_are_lost_together_get_a_maximum_matching() {
             "s3",
             "a x2, b x3, c x1",
         ),
+        ("x1, a s1, b s2 high", "s1 s2", "s3", "a: x1 is in use by profile b, b x1"),
         ("x1 off, x2, a x1 from=s1", "x1", "s3", "a x2"),
     ] {
         let parsed = Cluster::parse(cluster);
@@ -277,12 +129,16 @@ fn coverage_counts_the_losses_that_are_certainly_covered() {
         ("x1, a s1 failed=x1", Some((1, 1, 0, "a"))),
         ("x1, a s1, b s2 maintenance", Some((1, 2, 0, "b"))),
         ("x1, a x1 from=s1", Some((0, 1, 0, "a"))),
+        ("y1, y2, y3, a y1, b y2", Some((0, 2, 1, ""))),
+        ("y1 gib=8, y2 gib=16, a y1 gib=8, b y2 gib=8", Some((0, 2, 0, "b"))),
     ] {
         let parsed = Cluster::parse(cluster);
-        let found = parsed.fleet().coverage(&[].into()).map(|it| {
-            let uncovered = it.uncovered.first().map_or("", |(profile, _)| profile.name.as_str());
+        let found = parsed.fleet().coverage(&[].into(), |_| None).map(|it| {
+            let uncovered = it.uncovered.first().map_or(String::new(), |first| first.profile.to_string());
             (it.available_spares, it.protected_profiles, it.losses_covered, uncovered)
         });
+        let found =
+            found.as_ref().map(|(spares, profiles, losses, first)| (*spares, *profiles, *losses, first.as_str()));
         assert_eq!(found, expected, "{cluster}");
     }
 }
@@ -316,6 +172,11 @@ fn a_silent_server_has_the_first_claim_on_a_spare() {
         ("s4 off, x1 rack=r1, x2, web s2 rack=r1, db s4", "web x1"),
         ("s4 off, x1, web s2, db s4 rack=r1", "web x1"),
         ("s4 off, x1, web s2, db s4 maintenance", "web x1"),
+        ("s4 off, y1 gib=8, web s2 gib=4, db s4 gib=4", "web y1"),
+        (
+            "s4 off, y1 gib=8, web s2 gib=6, db s4 gib=4",
+            "web: the spare y1 is kept for profile db, whose server is silent",
+        ),
     ] {
         let cluster = Cluster::parse(text);
         let profile = &cluster.profiles[0];

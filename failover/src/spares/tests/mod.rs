@@ -1,4 +1,6 @@
+mod cluster;
 mod fleet;
+mod shared;
 mod watch;
 
 use std::time::Duration;

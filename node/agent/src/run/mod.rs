@@ -27,7 +27,7 @@ use twinrail_failover::agent::{Agent, Assignment, Effect, Refusal};
 use twinrail_failover::ahead;
 use twinrail_failover::grace::Consents;
 use twinrail_failover::quality::{self, TcpPort};
-use twinrail_proto::domain::{AdapterId, DirectorId, Name, Rail, RailAddresses, Revision};
+use twinrail_proto::domain::{AdapterId, DirectorId, Memory, Name, Rail, RailAddresses, Revision};
 use twinrail_proto::grpc::internal::v1::{AgentMessage, AttachRequest, DirectorMessage};
 use twinrail_proto::grpc::v1::Problem;
 
@@ -79,6 +79,7 @@ struct Runner {
     disabled: BTreeMap<AdapterId, Problem>,
     /// The network devices that are not vNICs.
     own_devices: Vec<String>,
+    reserved_memory: Memory,
     datapaths: Datapaths,
     qos: Option<QosTable>,
     rail_speeds: RailSpeeds,
@@ -307,6 +308,7 @@ impl Runner {
             released: BTreeMap::new(),
             reported: BTreeMap::new(),
             own_devices: Vec::new(),
+            reserved_memory: config.reserved_memory,
             datapaths: Datapaths::default(),
             qos: None,
             rail_speeds: RailSpeeds::default(),

@@ -85,6 +85,7 @@ impl Runner {
             defined: self.applications.defined(),
             watchdog: self.applications.shared.watchdog.lock().clone(),
             own_devices: self.own_devices.clone(),
+            memory_bytes: Some(total_memory().saturating_sub(self.reserved_memory.bytes())),
             ca_progress: self.keys.ca_progress().filter(|_| self.daemon.has_followed_orders()),
             rail_mbps: self.rail_speeds.slower(),
         }
@@ -123,4 +124,9 @@ impl Runner {
             new
         });
     }
+}
+
+fn total_memory() -> u64 {
+    let system = rustix::system::sysinfo();
+    system.totalram * u64::from(system.mem_unit)
 }

@@ -63,6 +63,8 @@ fn after(context: &Context<'_>, before: Application) -> Application {
         maintenance: wanted.maintenance.unwrap_or(after.recovery.maintenance),
         quorum_grace: after.recovery.quorum_grace,
         after: after.recovery.after,
+        memory: wanted.memory.unwrap_or(after.recovery.memory),
+        priority: wanted.priority.unwrap_or(after.recovery.priority),
     };
     Application { on_server_loss: wanted.on_server_loss.unwrap_or(after.on_server_loss), recovery, ..after }
 }

@@ -25,7 +25,7 @@ macro_rules! has_application {
     ($Message:ident) => {
         has_application!($Message:
             mounts, service, on_server_loss, spare_labels, vm,
-            on_failure, max_restarts, apart, spare_old_server, maintenance, quorum_grace, after
+            on_failure, max_restarts, apart, spare_old_server, maintenance, quorum_grace, after, memory_bytes, priority
         );
     };
     ($Message:ident: $($field:ident),*) => {

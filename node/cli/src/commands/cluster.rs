@@ -11,7 +11,7 @@ use twinrail_proto::grpc::convert::write_grace;
 use twinrail_proto::grpc::v1;
 
 use super::drain::{homes, moved};
-use super::{grace, path_quality, problem, rotate_ca, server, spares, upgrade};
+use super::{grace, path_quality, problem, rotate_ca, server, spares, upgrade, what_if};
 use crate::failure::Failure;
 use crate::output::{Readable, table};
 use crate::session::{Session, act, list_all, send};
@@ -40,6 +40,11 @@ pub enum ClusterCommand {
         #[arg(long)]
         state_hash: bool,
     },
+    /// Show what would happen to each profile if some machines lost power together.
+    ///
+    /// The command changes nothing. It uses the planners that would make the real decisions, with the present state of
+    /// the cluster. A director and a server on the same machine are lost together.
+    WhatIf(what_if::WhatIf),
     /// Change the failure-detection and lease timeouts, and the quorum grace.
     ///
     /// All machines adopt the new values without interrupting traffic. Omitted settings are unchanged.
@@ -220,6 +225,7 @@ impl ClusterCommand {
                 let done = if moved.is_empty() && !session.dry_run() { "already balanced" } else { "rebalanced" };
                 session.print_done(&response, response.outcome.as_ref(), done);
             }
+            Self::WhatIf(question) => question.run(session).await?,
             Self::Upgrade(upgrade) => upgrade.run(session).await?,
             Self::RotateCa(rotation) => rotation.run(session).await?,
             Self::Finalize => act!(session, cluster.finalize_upgrade(FinalizeUpgradeRequest {}), "finalised"),

@@ -18,7 +18,8 @@ use crate::bandwidth::{Speed, rail_facts};
 use crate::failure::Failure;
 use crate::output::{Readable, print_json, render, say, table};
 use crate::session::{Session, act, change, send};
-use crate::text::{age, full, full_or_nothing, or_nothing, short, word};
+use crate::spec::{edit_map, label};
+use crate::text::{age, full, full_or_nothing, labels, or_nothing, short, word};
 use crate::{Format, Precondition};
 
 #[derive(Subcommand, Debug)]
@@ -78,7 +79,7 @@ impl ResourceCommands for v1::Director {
     const ABOUT_CREATE: &str = "Add a director to the cluster\n\n\
         Run this before you start the new director with `join = true`. It becomes a voter once it has caught up with \
         the leader.";
-    const ABOUT_UPDATE: &str = "Change a director's role, addresses or rail speed";
+    const ABOUT_UPDATE: &str = "Change a director's role, addresses, labels or rail speed";
     const ABOUT_RENAME: &str = "Rename a director\n\n\
         Drain the director first. Its process restarts automatically.";
     const ABOUT_DELETE: &str = "Remove a director from the cluster\n\n\
@@ -138,6 +139,18 @@ pub struct DirectorContent {
     /// Speed of one rail for QoS, such as 25Gbps, or `auto` to read it from the devices.
     #[arg(long, value_name = "RATE")]
     rail_speed: Option<Speed>,
+    /// Server that runs on the same machine. `director init` and `director join` set it with --beside-server.
+    #[arg(long, value_name = "NAME")]
+    server: Option<String>,
+    /// No server runs on the same machine.
+    #[arg(long, conflicts_with = "server")]
+    no_server: bool,
+    /// Set a label (repeatable), by which `twinrail cluster what-if` can select the director.
+    #[arg(long, value_name = "KEY=VALUE", value_parser = label)]
+    label: Vec<(String, String)>,
+    /// Remove a label (repeatable).
+    #[arg(long, value_name = "KEY")]
+    remove_label: Vec<String>,
     #[command(flatten)]
     description: DescriptionOption,
 }
@@ -156,7 +169,10 @@ impl Content for DirectorContent {
     type Message = v1::Director;
 
     fn write_into(self, director: &mut v1::Director) -> Result<(), Failure> {
-        let Self { role, rail_a, rail_b, api, rail_speed, description } = self;
+        let Self { role, rail_a, rail_b, api, rail_speed, server, no_server, label, remove_label, description } = self;
+        if no_server || server.is_some() {
+            director.server = full_or_nothing(ResourceKind::Server, server.as_deref());
+        }
         description.write_into(&mut director.description);
         director.rail_mbps = rail_speed.map_or(director.rail_mbps, |it| it.0);
         if let Some(role) = role {
@@ -170,7 +186,7 @@ impl Content for DirectorContent {
         rails.a = rail_a.unwrap_or_else(|| std::mem::take(&mut rails.a));
         rails.b = rail_b.unwrap_or_else(|| std::mem::take(&mut rails.b));
         director.api_address = api.unwrap_or_else(|| std::mem::take(&mut director.api_address));
-        Ok(())
+        edit_map("label", &mut director.labels, &label, &remove_label)
     }
 }
 
@@ -278,6 +294,8 @@ impl Readable for v1::Director {
             ("store", or_nothing(&self.store_id)),
             ("version", or_nothing(&self.version)),
         ];
+        facts.extend((!self.server.is_empty()).then(|| ("beside server", short(&self.server))));
+        facts.extend((!self.labels.is_empty()).then(|| ("labels", labels(&self.labels))));
         facts.extend(rail_facts(self.bandwidth, self.rail_mbps));
         facts.extend(confirmation_fact(self.confirmed_off));
         facts.extend(self.problems.iter().map(|it| ("problem", it.clone())));

@@ -1,4 +1,6 @@
-//! `server evacuate`: moves all profiles of a server, and waits for each.
+//! `server evacuate` and `server refill`: move the profiles of a server away or back, and wait for each.
+
+use std::collections::BTreeSet;
 
 use clap::Args;
 use twinrail_proto::domain::ResourceKind;
@@ -26,39 +28,17 @@ pub struct Evacuate {
     no_wait: bool,
 }
 
+#[derive(Args, Debug)]
+pub struct Refill {
+    /// Name of the server to bring the profiles back to.
+    name: String,
+    /// Return as soon as the request is committed.
+    #[arg(long)]
+    no_wait: bool,
+}
+
 impl Evacuate {
     pub async fn run(self, session: &Session) -> Result<(), Failure> {
-        let mut response = self.send(session).await?;
-        let begun = v1::Outcome { task: response.task.clone(), ..Default::default() };
-        match (session.dry_run(), self.no_wait) {
-            (true, _) => {}
-            (false, true) => {
-                warn_of_pending(session, &response.moves).await;
-                task::mention(Some(&begun));
-            }
-            (false, false) => {
-                if !begun.task.is_empty() {
-                    eprintln!("evacuating as task {}", short(&begun.task));
-                }
-                let result = wait_for_all(session, &mut response.moves).await;
-                result.map_err(|failure| task::mention_in(failure, Some(&begun)))?;
-            }
-        }
-        if session.format() == Format::Table && !response.moves.is_empty() {
-            let rows = response.moves.iter().map(|it| vec![short(&it.profile), short(&it.target)]);
-            say(format_args!("{}\n", render(&table(&["PROFILE", "TARGET"], rows))));
-        }
-        let done = match (response.moves.is_empty(), self.no_wait) {
-            (true, _) => "the server has no profiles",
-            (false, true) => "evacuation recorded",
-            (false, false) => "evacuated",
-        };
-        session.print_done(&response, Some(&combined(&response.moves)), done);
-        Ok(())
-    }
-
-    /// Like `submit!`, for a response with one outcome per profile.
-    async fn send(&self, session: &Session) -> Result<v1::EvacuateServerResponse, Failure> {
         let call = async |validate_only| {
             let request = v1::EvacuateServerRequest {
                 name: full(ResourceKind::Server, &self.name),
@@ -69,17 +49,86 @@ impl Evacuate {
             };
             session.servers().evacuate_server(session.ask(request)).await.map(tonic::Response::into_inner)
         };
-        if session.is_interactive() {
-            session.confirm(&combined(&call(true).await?.moves))?;
-        }
-        let response = call(session.dry_run()).await?;
-        session.warn(&combined(&response.moves));
-        Ok(response)
+        let outcome = |response: &v1::EvacuateServerResponse| combined(&response.outcome, &response.moves);
+        let mut response = submit(session, call, outcome).await?;
+        follow(session, self.no_wait, "evacuating", &response.task, &mut response.moves).await?;
+        let done = match (response.moves.is_empty(), self.no_wait) {
+            (true, _) if response.outcome.is_some() => "the server has no profiles; marked as evacuated",
+            (true, _) => "the server has no profiles",
+            (false, true) => "evacuation recorded",
+            (false, false) => "evacuated",
+        };
+        session.print_done(&response, Some(&outcome(&response)), done);
+        Ok(())
     }
 }
 
-fn combined(moves: &[Move]) -> v1::Outcome {
-    let outcomes = || moves.iter().filter_map(|it| it.outcome.as_ref());
+impl Refill {
+    pub async fn run(self, session: &Session) -> Result<(), Failure> {
+        let call = async |validate_only| {
+            let request = v1::RefillServerRequest {
+                name: full(ResourceKind::Server, &self.name),
+                request_id: session.request_id().to_owned(),
+                validate_only,
+                force: session.force(),
+            };
+            session.servers().refill_server(session.ask(request)).await.map(tonic::Response::into_inner)
+        };
+        let outcome = |response: &v1::RefillServerResponse| combined(&response.outcome, &response.moves);
+        let mut response = submit(session, call, outcome).await?;
+        follow(session, self.no_wait, "refilling", &response.task, &mut response.moves).await?;
+        let done = match (response.moves.is_empty(), self.no_wait) {
+            (true, _) => "no profile has to return; the server is available again",
+            (false, true) => "refill recorded",
+            (false, false) => "refilled",
+        };
+        session.print_done(&response, Some(&outcome(&response)), done);
+        Ok(())
+    }
+}
+
+/// Like `submit!`, for a response with one outcome per profile. `call` takes `validate_only`.
+async fn submit<R>(
+    session: &Session,
+    call: impl AsyncFn(bool) -> Result<R, tonic::Status>,
+    outcome: impl Fn(&R) -> v1::Outcome,
+) -> Result<R, Failure> {
+    if session.is_interactive() {
+        session.confirm(&outcome(&call(true).await?))?;
+    }
+    let response = call(session.dry_run()).await?;
+    session.warn(&outcome(&response));
+    Ok(response)
+}
+
+/// Waits for the moves, and lists them.
+async fn follow(session: &Session, no_wait: bool, doing: &str, task: &str, moves: &mut [Move]) -> Result<(), Failure> {
+    let begun = v1::Outcome { task: task.to_owned(), ..Default::default() };
+    match (session.dry_run(), no_wait) {
+        (true, _) => {}
+        (false, true) => {
+            warn_of_pending(session, moves).await;
+            task::mention(Some(&begun));
+        }
+        (false, false) => {
+            if !task.is_empty() {
+                eprintln!("{doing} as task {}", short(task));
+            }
+            wait_for_all(session, moves).await.map_err(|failure| task::mention_in(failure, Some(&begun)))?;
+        }
+    }
+    if session.format() == Format::Table && !moves.is_empty() {
+        let rows = moves.iter().map(|it| vec![short(&it.profile), short(&it.target)]);
+        say(format_args!("{}\n", render(&table(&["PROFILE", "TARGET"], rows))));
+    }
+    Ok(())
+}
+
+/// The outcomes of the server's own change and of the moves, as one. Several of them can have the same warning.
+fn combined(own: &Option<v1::Outcome>, moves: &[Move]) -> v1::Outcome {
+    let outcomes = || own.iter().chain(moves.iter().filter_map(|it| it.outcome.as_ref()));
+    let mut seen = BTreeSet::new();
+    let warnings = outcomes().flat_map(|outcome| &outcome.warnings).filter(|warning| seen.insert(&warning.text));
     v1::Outcome {
         revision: outcomes().map(|it| it.revision).max().unwrap_or_default(),
         validate_only: outcomes().any(|it| it.validate_only),
@@ -88,7 +137,7 @@ fn combined(moves: &[Move]) -> v1::Outcome {
         disruptions: outcomes().flat_map(|it| it.disruptions.clone()).collect(),
         pending: outcomes().any(|it| it.pending),
         task: String::new(),
-        warnings: outcomes().flat_map(|outcome| outcome.warnings.clone()).collect(),
+        warnings: warnings.cloned().collect(),
     }
 }
 
@@ -105,7 +154,7 @@ async fn warn_of_pending(session: &Session, moves: &[Move]) {
 
 /// The moves run concurrently in the cluster, so they share one deadline.
 async fn wait_for_all(session: &Session, moves: &mut [Move]) -> Result<(), Failure> {
-    combined(moves).disruptions.iter().filter(|it| it.blocking).for_each(|it| eprintln!("waiting: {}", it.text));
+    combined(&None, moves).disruptions.iter().filter(|it| it.blocking).for_each(|it| eprintln!("waiting: {}", it.text));
     let mut changes = Vec::new();
     for it in moves.iter() {
         changes.push(Change::release_of(&get(session, &it.profile, false).await?));
@@ -145,8 +194,8 @@ mod tests {
                 ..Default::default()
             }
         };
-        let all = combined(&[one(8, true), one(7, false)]);
+        let all = combined(&None, &[one(8, true), one(7, false)]);
         assert_eq!((all.revision, all.pending, all.replayed, all.disruptions.len()), (8, true, false, 2));
-        assert_eq!(combined(&[]), v1::Outcome::default());
+        assert_eq!(combined(&None, &[]), v1::Outcome::default());
     }
 }

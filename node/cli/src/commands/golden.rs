@@ -306,6 +306,7 @@ fn a_cluster() {
         unhealthy_servers: Vec::new(),
         server_lost_after: Some(prost_types::Duration { seconds: 10, nanos: 0 }),
         spare_coverage: Some(v1::SpareCoverage {
+            shared_spares: 0,
             available_spares: 1,
             protected_profiles: 320,
             server_losses_covered: 0,

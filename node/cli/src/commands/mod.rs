@@ -45,6 +45,7 @@ mod user;
 mod verbs;
 mod vhba;
 mod vnic;
+mod what_if;
 
 pub(crate) use adapter::run_vnic;
 pub use application::HasApplication;

@@ -68,9 +68,10 @@ pub enum ProfileCommand {
     Deploy {
         /// Name of the profile.
         name: String,
-        /// Server to deploy the profile on. It must not be a spare.
+        /// Server to deploy the profile on. It must not be a dedicated spare [default: the shared spare with the most
+        /// free memory]
         #[arg(long)]
-        server: String,
+        server: Option<String>,
         #[command(flatten)]
         how: Binding,
     },
@@ -183,7 +184,7 @@ impl ProfileCommand {
                 let (name, etag) = (full(ResourceKind::Profile, &name), precondition.etag());
                 act!(session, profiles.delete_profile(DeleteProfileRequest { name, etag }), "deleted");
             }
-            Self::Deploy { name, server, how } => deploy(session, &name, &server, how).await?,
+            Self::Deploy { name, server, how } => deploy(session, &name, server.as_deref(), how).await?,
             Self::Undeploy { name, how } => undeploy(session, &name, how).await?,
             Self::Cancel { name, precondition } => {
                 let (name, etag) = (full(ResourceKind::Profile, &name), precondition.etag());
@@ -205,11 +206,19 @@ impl ProfileCommand {
     }
 }
 
-async fn deploy(session: &Session, name: &str, server: &str, how: Binding) -> Result<(), Failure> {
-    let (name, server) = (full(ResourceKind::Profile, name), full(ResourceKind::Server, server));
-    let (goal, etag) = (Goal::On(server.clone()), how.precondition.etag());
-    let mut response =
-        send!(session, profiles.deploy_profile(DeployProfileRequest { name: name.clone(), server, etag }));
+async fn deploy(session: &Session, name: &str, server: Option<&str>, how: Binding) -> Result<(), Failure> {
+    let name = full(ResourceKind::Profile, name);
+    let (server, etag) = (server.map(|server| full(ResourceKind::Server, server)), how.precondition.etag());
+    let mut response = send!(
+        session,
+        profiles.deploy_profile(DeployProfileRequest {
+            name: name.clone(),
+            server: server.clone().unwrap_or_default(),
+            etag
+        })
+    );
+    let chosen = || Some(response.profile.as_ref()?.binding.as_ref()?.server.clone());
+    let goal = Goal::On(server.or_else(chosen).unwrap_or_default());
     if how.no_wait {
         task::mention(response.outcome.as_ref());
     } else if !session.dry_run() {
@@ -294,6 +303,8 @@ impl Readable for v1::Profile {
         let mut facts =
             vec![("name", short(&self.name)), ("template", short(&self.template)), ("server", binding(self))];
         facts.extend(self.binding.as_ref().map(|_| ("server state", server_state(self))));
+        let origins: Vec<String> = self.binding.iter().flat_map(|it| &it.displaced_from).map(|it| short(it)).collect();
+        facts.extend((!origins.is_empty()).then(|| ("displaced from", origins.join(", "))));
         facts.extend(self.binding.iter().flat_map(|it| &it.blockers).map(|it| ("WAITING", it.text.clone())));
         facts.extend(live_move::of(self).map(|it| ("live move", live_move::state(it))));
         facts.extend(super::adapter::shared_disks(self).map(|text| ("SHARED", text)));

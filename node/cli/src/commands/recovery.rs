@@ -2,7 +2,7 @@
 
 use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, ValueEnum};
-use twinrail_proto::domain::{DEFAULT_RESTARTS, MAX_RESTARTS, Name, QuorumGrace};
+use twinrail_proto::domain::{DEFAULT_RESTARTS, MAX_RESTARTS, Memory, Name, QuorumGrace};
 use twinrail_proto::grpc::convert::{ApplicationFields, write_grace};
 use twinrail_proto::grpc::v1;
 
@@ -51,6 +51,21 @@ pub struct RecoveryOptions {
     /// While one of them is not running, the service is not started, and its failures use no restart and cause no move.
     #[arg(long, value_name = "PROFILES", value_delimiter = ',', value_parser = dependency)]
     after: Vec<String>,
+    /// Memory that the profile needs on a server, such as 48GiB, or 0 for none.
+    ///
+    /// The cluster chooses only servers that have this much left. It does not limit what the service uses.
+    #[arg(long, value_name = "SIZE")]
+    memory: Option<Memory>,
+    /// Which profiles get the room on spares first [default for a new profile or template: normal]
+    #[arg(long, value_enum)]
+    priority: Option<Priority>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, ValueEnum)]
+enum Priority {
+    High,
+    Normal,
+    Low,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, ValueEnum)]
@@ -97,6 +112,13 @@ impl RecoveryOptions {
         if !self.after.is_empty() {
             fields.after = self.after.iter().filter(|name| *name != NONE).cloned().collect();
         }
+        fields.memory_bytes = self.memory.map_or(fields.memory_bytes, Memory::bytes);
+        fields.priority = match self.priority {
+            Some(Priority::High) => v1::ProfilePriority::High.into(),
+            Some(Priority::Normal) => v1::ProfilePriority::Unspecified.into(),
+            Some(Priority::Low) => v1::ProfilePriority::Low.into(),
+            None => fields.priority,
+        };
     }
 
     pub fn removes_settings(&self) -> bool {
@@ -107,6 +129,8 @@ impl RecoveryOptions {
             || self.no_maintenance
             || self.default_quorum_grace
             || self.after.iter().any(|name| name == NONE)
+            || self.memory == Some(Memory::NONE)
+            || self.priority == Some(Priority::Normal)
     }
 }
 
@@ -119,6 +143,16 @@ pub fn has_all_settings(profile: &v1::Profile, template: &v1::Template) -> bool 
         && (profile.maintenance || !template.maintenance)
         && (profile.quorum_grace.is_some() || template.quorum_grace.is_none())
         && template.after.iter().all(|name| profile.after.contains(name))
+        && (profile.memory_bytes > 0 || template.memory_bytes == 0)
+        && (unusual_priority(profile.priority).is_some() || unusual_priority(template.priority).is_none())
+}
+
+fn unusual_priority(priority: i32) -> Option<&'static str> {
+    match v1::ProfilePriority::try_from(priority).ok()? {
+        v1::ProfilePriority::High => Some("high"),
+        v1::ProfilePriority::Low => Some("low"),
+        v1::ProfilePriority::Unspecified | v1::ProfilePriority::Normal => None,
+    }
 }
 
 fn restarts(on_failure: v1::OnFailure) -> bool {
@@ -151,6 +185,8 @@ pub fn setting_facts(fields: &ApplicationFields) -> Vec<(&'static str, String)> 
         let names: Vec<&str> = fields.after.iter().map(|name| name.trim_start_matches(PROFILES)).collect();
         facts.push(("starts after", names.join(", ")));
     }
+    facts.extend((fields.memory_bytes > 0).then(|| ("memory", Memory::roughly(fields.memory_bytes))));
+    facts.extend(unusual_priority(fields.priority).map(|priority| ("priority", priority.to_owned())));
     if fields.spare_old_server {
         facts.push(("old server", "becomes a spare after an automatic move".to_owned()));
     }
@@ -178,14 +214,17 @@ mod tests {
     use super::super::application::tests::options;
     use super::*;
 
-    const ALL: &str = "--on-failure move --max-restarts 5 --apart db --spare-old-server --maintenance --after a,b";
-    const REMOVALS: [&str; 6] = [
+    const ALL: &str = "--on-failure move --max-restarts 5 --apart db --spare-old-server --maintenance --after a,b \
+        --memory 1.5G --priority low";
+    const REMOVALS: [&str; 8] = [
         "--on-failure nothing",
         "--max-restarts 0",
         "--no-apart",
         "--no-spare-old-server",
         "--no-maintenance",
         "--after none",
+        "--memory 0",
+        "--priority normal",
     ];
 
     #[test]

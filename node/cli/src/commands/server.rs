@@ -5,13 +5,13 @@ use std::time::{Duration, SystemTime};
 use clap::{Args, Subcommand};
 use comfy_table::Table;
 use tokio::time::{Instant, sleep};
-use twinrail_proto::domain::ResourceKind;
+use twinrail_proto::domain::{Memory, ResourceKind};
 use twinrail_proto::grpc::update::changes;
 use twinrail_proto::grpc::v1;
 
 use super::description::{DescriptionOption, description_fact};
 use super::diskless::DisklessCommand;
-use super::evacuate::Evacuate;
+use super::evacuate::{Evacuate, Refill};
 use super::grace::confirmation_fact;
 use super::verbs::{self, Content, ResourceCommands, Update, Verb};
 use super::{path_quality, stamp_facts};
@@ -34,8 +34,14 @@ pub enum ServerCommand {
     /// Move all profiles off a server, for maintenance.
     ///
     /// Each profile moves as with `twinrail profile move`, and the command waits for all of them. If any profile does
-    /// not fit on its target, nothing moves. A blocked move stays pending unless you pass --force.
+    /// not fit on its target, nothing moves. A blocked move stays pending unless you pass --force. An evacuated shared
+    /// spare takes no profiles until you run `twinrail server refill`.
     Evacuate(Evacuate),
+    /// Move back the profiles that a takeover or an evacuation took from a server.
+    ///
+    /// Each profile moves as with `twinrail profile move`, so its service is stopped and started again. If any profile
+    /// does not fit, nothing moves. A profile that you have moved elsewhere since then stays where it is.
+    Refill(Refill),
     /// Confirm that a silent server is powered off.
     ///
     /// Its profiles can then leave without waiting for the quorum grace of an unreachable director. Check the machine
@@ -55,6 +61,7 @@ impl ServerCommand {
             Self::Standard(command) => command.run(session).await,
             Self::Diskless(command) => command.run(session).await,
             Self::Evacuate(command) => command.run(session).await,
+            Self::Refill(command) => command.run(session).await,
             Self::ConfirmOff { name } => {
                 let name = full(ResourceKind::Server, &name);
                 act!(session, servers.confirm_server_off(ConfirmServerOffRequest { name }), "confirmed off");
@@ -119,6 +126,9 @@ pub struct ServerContent {
     /// Mark the server as a hot spare. Profiles can be moved to a spare, but not deployed on it.
     #[arg(long, num_args = 0..=1, default_missing_value = "true")]
     spare: Option<bool>,
+    /// Let the server run its own profiles, and take those of other servers while it has room. Replaces --spare.
+    #[arg(long, num_args = 0..=1, default_missing_value = "true")]
+    shared_spare: Option<bool>,
     /// Maximum number of adapters on the server [default for a new server: 256]
     #[arg(long, value_parser = clap::value_parser!(u32).range(1..))]
     max_adapters: Option<u32>,
@@ -139,10 +149,11 @@ impl Content for ServerContent {
     type Message = v1::Server;
 
     fn write_into(self, server: &mut v1::Server) -> Result<(), Failure> {
-        let Self { spare, max_adapters, label, remove_label, rail_speed, description } = self;
+        let Self { spare, shared_spare, max_adapters, label, remove_label, rail_speed, description } = self;
         description.write_into(&mut server.description);
         server.rail_mbps = rail_speed.map_or(server.rail_mbps, |it| it.0);
-        server.spare = spare.unwrap_or(server.spare);
+        server.spare = spare.unwrap_or(server.spare && shared_spare != Some(true));
+        server.shared_spare = shared_spare.unwrap_or(server.shared_spare && spare != Some(true));
         server.max_adapters = max_adapters.unwrap_or(server.max_adapters);
         edit_map("label", &mut server.labels, &label, &remove_label)
     }
@@ -219,6 +230,19 @@ fn rails(server: &v1::Server) -> (String, String) {
     server.rails.as_ref().map_or_else(none, |rails| (rails.a.clone(), rails.b.clone()))
 }
 
+fn spare(server: &v1::Server) -> String {
+    match (server.shared_spare, server.evacuated) {
+        (true, true) => "shared, EVACUATED".to_owned(),
+        (true, false) => "shared".to_owned(),
+        (false, _) => yes(server.spare),
+    }
+}
+
+fn memory(server: &v1::Server) -> Option<String> {
+    let (declared, offered) = (Memory::roughly(server.declared_memory_bytes), Memory::roughly(server.memory_bytes));
+    (server.memory_bytes > 0).then(|| format!("{offered} for profiles, which declare {declared}"))
+}
+
 impl Readable for v1::Server {
     const HEADINGS: &'static [&'static str] =
         &["NAME", "RAIL A", "RAIL B", "SPARE", "MAX ADAPTERS", "AGE", "STATE", "PATHS", "VERSION"];
@@ -230,7 +254,7 @@ impl Readable for v1::Server {
             short(&self.name),
             a,
             b,
-            yes(self.spare),
+            spare(self),
             self.max_adapters.to_string(),
             age,
             state(self.state()),
@@ -247,10 +271,11 @@ impl Readable for v1::Server {
             ("machine", or_nothing(&self.machine_id)),
             ("rail A", a),
             ("rail B", b),
-            ("spare", yes(self.spare)),
+            ("spare", spare(self)),
             ("max adapters", self.max_adapters.to_string()),
             ("version", or_nothing(&self.version)),
         ];
+        facts.extend(memory(self).map(|text| ("memory", text)));
         facts.extend((!self.labels.is_empty()).then(|| ("labels", labels(&self.labels))));
         facts.extend((!self.applications.is_empty()).then(|| ("applications", self.applications.join(", "))));
         facts.extend((!self.key.is_empty()).then(|| ("key", self.key.clone())));

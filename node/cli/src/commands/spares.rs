@@ -3,7 +3,7 @@
 use twinrail_proto::grpc::v1;
 
 pub fn coverage_fact(coverage: &v1::SpareCoverage) -> (&'static str, String) {
-    let v1::SpareCoverage { available_spares, protected_profiles, server_losses_covered, .. } = coverage;
+    let v1::SpareCoverage { available_spares, protected_profiles, server_losses_covered, shared_spares, .. } = coverage;
     let covered = match (protected_profiles, server_losses_covered) {
         (0, _) => "no profile uses --on-server-loss spare".to_owned(),
         (_, 0) => "NOT EVERY SERVER IS COVERED".to_owned(),
@@ -11,7 +11,11 @@ pub fn coverage_fact(coverage: &v1::SpareCoverage) -> (&'static str, String) {
         (_, 1) => "1 server loss is covered".to_owned(),
         (_, losses) => format!("{losses} server losses are covered"),
     };
-    ("spares", format!("{covered} (available spares: {available_spares}, protected profiles: {protected_profiles})"))
+    let shared = if *shared_spares > 0 { format!(", shared spares: {shared_spares}") } else { String::new() };
+    (
+        "spares",
+        format!("{covered} (available spares: {available_spares}{shared}, protected profiles: {protected_profiles})"),
+    )
 }
 
 #[cfg(test)]

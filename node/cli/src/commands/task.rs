@@ -192,6 +192,7 @@ fn start_command(task: &v1::Task) -> Option<String> {
         TaskKind::Move => format!("profile move {subject} --server {target}"),
         TaskKind::Evacuation if task.target.is_empty() => format!("server evacuate {subject}"),
         TaskKind::Evacuation => format!("server evacuate {subject} --to {target}"),
+        TaskKind::Refill => format!("server refill {subject}"),
         TaskKind::Drain => format!("director drain {subject}"),
         TaskKind::Upgrade => "cluster upgrade".to_owned(),
     })
@@ -202,7 +203,7 @@ fn cancel_command(task: &v1::Task) -> Option<String> {
         TaskKind::Undeployment | TaskKind::Move => Some(format!("profile cancel {}", short(&task.subject))),
         TaskKind::Drain => Some(format!("director resume {}", short(&task.subject))),
         TaskKind::Upgrade => Some("cluster upgrade --cancel".to_owned()),
-        TaskKind::Unspecified | TaskKind::Deployment | TaskKind::Evacuation => None,
+        TaskKind::Unspecified | TaskKind::Deployment | TaskKind::Evacuation | TaskKind::Refill => None,
     }
 }
 

@@ -10,8 +10,8 @@ use twinrail_proto::domain::{AdminState, Director, DirectorId, DirectorRole, Nam
 use super::rail::check_rails;
 use super::security::{DirectorSecurity, Mode, folder};
 use super::{
-    Check, DatapathSetting, Problem, RailChoice, Rails, Telemetry, TimingSettings, Trial, Verbs, WebhookConfig,
-    check_cluster, check_directors, check_path, problem_if,
+    Check, DatapathSetting, Namespace, Problem, RailChoice, Rails, Telemetry, TimingSettings, Trial, Verbs,
+    WebhookConfig, check_cluster, check_directors, check_path, problem_if,
 };
 
 /// `twinrail director --config FILE`.
@@ -50,6 +50,8 @@ pub struct DirectorConfig {
     #[serde(default)]
     pub telemetry: Telemetry,
     pub webhook: Option<WebhookConfig>,
+    /// Set if a server runs on the same machine.
+    pub namespace: Option<Namespace>,
     #[serde(default)]
     pub trial: Trial,
     /// This director's name in the file, if it has since been renamed in the cluster.
@@ -94,6 +96,8 @@ impl InitialDirector {
             rails: self.rails(),
             api_address: self.api.clone(),
             store_id: None,
+            server: None,
+            labels: Default::default(),
             rail_mbps: None,
             description: Default::default(),
         }
@@ -249,6 +253,7 @@ impl Check for DirectorConfig {
         let mut found = check_directors(self.directors.iter().map(|it| (&it.name, Some(it.id), it.rail_a, it.rail_b)));
         found.extend(check_rails(self.rail, &self.verbs).into_iter().chain(single.into_iter().flatten()));
         found.extend(self.webhook.iter().flat_map(Check::problems));
+        found.extend(self.namespace.iter().flat_map(|namespace| namespace.problems(self.rails.addresses(), self.rail)));
         found
     }
 }

@@ -2,7 +2,7 @@ use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 
 use serde::Deserialize;
-use twinrail_proto::domain::{Name, RailAddresses};
+use twinrail_proto::domain::{Memory, Name, RailAddresses};
 
 use super::application::{ApplicationConfig, check_applications};
 use super::rail::check_rails;
@@ -44,6 +44,9 @@ pub struct ServerConfig {
     pub mount_timeout_s: Option<u64>,
     /// The watchdog device that resets the server if the agent fails to stop a protected service.
     pub watchdog: Option<PathBuf>,
+    /// The memory that is not offered to profiles.
+    #[serde(default = "reserved_memory")]
+    pub reserved_memory: Memory,
     /// Set by the boot image: the agent runs from memory, and its application `os` boots a profile's LUN.
     #[serde(default)]
     pub diskless: bool,
@@ -55,6 +58,10 @@ pub struct ServerConfig {
     pub telemetry: Telemetry,
     #[serde(default)]
     pub trial: Trial,
+}
+
+fn reserved_memory() -> Memory {
+    Memory::GIB
 }
 
 fn mount_dir() -> PathBuf {

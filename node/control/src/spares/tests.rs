@@ -185,8 +185,8 @@ fn a_hung_server_is_lost_although_its_frames_still_pass() {
     bench.agents.insert(name("s2"), Default::default());
     bench.set_up(false);
     assert!(bench.run(59, 1).is_empty());
-    let coverage = fleet(&bench.state, &bench.agents).coverage(bench.spares.watch.withheld()).unwrap();
+    let coverage = fleet(&bench.state, &bench.agents).coverage(bench.spares.watch.withheld(), |_| None).unwrap();
     assert_eq!(coverage.losses_covered, 0);
-    assert_eq!(coverage.uncovered[0].1.reason, "REASON_REPLACEMENT_WITHHELD");
+    assert_eq!(coverage.uncovered[0].problem.reason, "REASON_REPLACEMENT_WITHHELD");
     assert_eq!(bench.run(1, 1), ["s2 60"]);
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use twinrail_common::clock;
 use twinrail_common::status::reason::texts;
-use twinrail_proto::domain::ResourceKind;
+use twinrail_proto::domain::{Name, ResourceKind};
 use twinrail_proto::grpc::convert::resource_name;
 use twinrail_proto::grpc::v1;
 use twinrail_raft_store::state::{Link, PoolUsage, State};
@@ -24,6 +24,8 @@ impl Api {
             message.bandwidth = Some(self.bandwidth(&Link::ServerRail(server.name.clone())));
             message.version = self.cluster.server_version(&server.name);
             message.watchdog = self.cluster.core().agents.watchdog(&server.name);
+            message.memory_bytes = self.cluster.core().agents.memory(&server.name).unwrap_or(0);
+            message.declared_memory_bytes = declared_memory(&self.cluster.local_state(), &server.name);
             message.applications = self.cluster.server_applications(&server.name);
             message.confirmed_off = self.cluster.local_state().servers_off().contains_key(&server.name);
             message.problem_details = self.cluster.server_problems(&server);
@@ -84,4 +86,8 @@ impl Api {
         let (server_counts, spare_coverage) = (counts.into_iter().map(count).collect(), self.spare_coverage(state));
         v1::Cluster { server_counts, spare_coverage, ..cluster }
     }
+}
+
+fn declared_memory(state: &State, server: &Name) -> u64 {
+    state.profiles_on(server).map(|profile| profile.application.recovery.memory.bytes()).sum()
 }

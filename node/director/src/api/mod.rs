@@ -13,7 +13,8 @@
 //!               adapter        the same for vNICs and vHBAs, which live below a profile
 //!               device         how adapters' devices are on their servers, as the agents say
 //!               machine        servers' states and paths, and the problems of machines
-//!               spares         the coverage by spare servers, and evacuation
+//!               spares         the coverage by spare servers, and what a loss would do
+//!               evacuation     moves of all profiles of a server, and back
 //!               update         updates of a part of what is there
 //!               targets        what the portals of arrays show
 //!               input          adapters and profiles as clients give them ──▶ specs
@@ -35,6 +36,7 @@ mod bandwidth;
 mod ca_rotation;
 mod call;
 mod device;
+mod evacuation;
 mod event;
 mod gate;
 mod grace;

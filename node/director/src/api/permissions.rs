@@ -33,7 +33,7 @@ const TABLE: &[(&str, &str, Need)] = &[
     ("grpc.reflection.v1alpha.ServerReflection", "ServerReflectionInfo", READ),
     ("twinrail.v1.AccessListService", "ListAccessLists GetAccessList", READ),
     ("twinrail.v1.AccessListService", "CreateAccessList UpdateAccessList RenameAccessList DeleteAccessList", NETWORK),
-    ("twinrail.v1.ClusterService", "GetCluster ListPaths ListAuditEntries", READ),
+    ("twinrail.v1.ClusterService", "GetCluster ListPaths ListAuditEntries WhatIf", READ),
     ("twinrail.v1.ClusterService", "UpdateCluster Rebalance UpgradeCluster CancelUpgrade FinalizeUpgrade", CLUSTER),
     ("twinrail.v1.ClusterService", "RotateCa", Need::Proved(&[ClusterAdmin])),
     ("twinrail.v1.DirectorService", "ListDirectors GetDirector ListDirectorPorts", READ),
@@ -60,7 +60,7 @@ const TABLE: &[(&str, &str, Need)] = &[
     ("twinrail.v1.SanService", "CreateSan UpdateSan RenameSan DeleteSan ListTargets", STORAGE),
     ("twinrail.v1.ServerService", "ListServers GetServer ListWaitingMachines GetBootSettings", READ),
     ("twinrail.v1.ServerService", "CreateServer UpdateServer ForgetMachine RenameServer DeleteServer", SERVERS),
-    ("twinrail.v1.ServerService", "EvacuateServer ConfirmServerOff", SERVERS),
+    ("twinrail.v1.ServerService", "EvacuateServer RefillServer ConfirmServerOff", SERVERS),
     ("twinrail.v1.ServerService", "ApproveMachine", Need::Proved(&[ServerAdmin, ClusterAdmin])),
     ("twinrail.v1.TaskService", "ListTasks GetTask", READ),
     ("twinrail.v1.TaskService", "DismissTask", SERVERS),
@@ -120,7 +120,7 @@ mod tests {
         listed.sort();
         assert_eq!(listed, Vec::from_iter(methods.clone()));
         for method in methods.iter().filter(|it| matches!(need(it), Some(READ | Need::Nothing))) {
-            assert!(["/Get", "/List", "/Watch", "/Redeem"].iter().any(|it| method.contains(it)), "{method}");
+            assert!(["/Get", "/List", "/Watch", "/Redeem", "/WhatIf"].iter().any(|it| method.contains(it)), "{method}");
         }
     }
 }

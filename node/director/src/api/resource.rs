@@ -150,6 +150,8 @@ impl UpdatableResource for Profile {
             maintenance,
             quorum_grace,
             after,
+            memory_bytes,
+            priority,
             description,
             ..
         } = message;
@@ -170,6 +172,8 @@ impl UpdatableResource for Profile {
                     maintenance,
                     quorum_grace,
                     after,
+                    memory_bytes,
+                    priority,
                 },
                 at,
                 problems,

@@ -1,133 +1,116 @@
-//! Spare servers in the API: their coverage, and the evacuation of a server.
+//! Spare servers in the API: their coverage, the choice of a shared spare, and the predicted result of a loss.
 
-use futures::future::join_all;
 use tonic::Status;
 use twinrail_control::fleet;
-use twinrail_failover::spares::{Coverage, Decision};
-use twinrail_proto::domain::{BindingPhase, MoveProblem, Name, Profile, ResourceKind};
-use twinrail_proto::grpc::convert::{
-    Path, parse_optional_reference, parse_reference, reference, resource_name, write_move_problem,
-};
-use twinrail_proto::grpc::v1::{self, evacuate_server_response::Move};
-use twinrail_raft_store::state::{Operation, Rejection, State, TaskChange};
+use twinrail_control::what_if::{Fate, Forecast, Machines, ProfileForecast, what_if};
+use twinrail_failover::spares::Uncovered;
+use twinrail_proto::domain::{Labels, Name, ResourceKind};
+use twinrail_proto::grpc::convert::{Path, parse_reference, reference, resource_name, write_move_problem};
+use twinrail_proto::grpc::v1;
+use twinrail_raft_store::state::State;
 
-use super::call::ChangeHead;
+use super::evacuation::require_server;
 use super::resource::checked;
 use super::{Api, status};
-use crate::problems::tasks::{parse_task_name, task_at};
-use crate::{CallError, Checked, Intent};
+use crate::servers::spares::coverage;
 
 impl Api {
     pub fn spare_coverage(&self, state: &State) -> Option<v1::SpareCoverage> {
-        let agents = self.cluster.running_agents(state);
-        let Coverage { available_spares, protected_profiles, losses_covered, uncovered } =
-            fleet(state, &agents).coverage(&self.cluster.withheld_replacements(state))?;
-        let write = |(profile, problem): (&Profile, MoveProblem)| v1::UncoveredProfile {
-            profile: resource_name(ResourceKind::Profile, &profile.name),
-            server: reference(ResourceKind::Server, profile.binding.as_ref().map(|it| &it.server)),
-            problem: Some(write_move_problem(&problem)),
+        let coverage = coverage(self.cluster.core(), state)?;
+        let write = |Uncovered { profile, server, problem }: &Uncovered| v1::UncoveredProfile {
+            profile: resource_name(ResourceKind::Profile, profile),
+            server: resource_name(ResourceKind::Server, server),
+            problem: Some(write_move_problem(problem)),
         };
         Some(v1::SpareCoverage {
-            available_spares: available_spares as u32,
-            protected_profiles: protected_profiles as u32,
-            server_losses_covered: losses_covered as u32,
-            uncovered_profiles: uncovered.into_iter().map(write).collect(),
+            available_spares: coverage.available_spares as u32,
+            shared_spares: coverage.shared_spares as u32,
+            protected_profiles: coverage.protected_profiles as u32,
+            server_losses_covered: coverage.losses_covered as u32,
+            uncovered_profiles: coverage.uncovered.iter().map(write).collect(),
         })
     }
 
-    /// The moves run concurrently, because each one may wait for the server to flush its file systems.
-    pub async fn evacuate(
-        &self,
-        head: &ChangeHead,
-        server: &str,
-        target: &str,
-    ) -> Result<v1::EvacuateServerResponse, Status> {
-        let (server, target) = checked(|problems| {
-            let server = parse_reference(ResourceKind::Server, server, &Path::Root("name"), problems);
-            let target = parse_optional_reference(ResourceKind::Server, target, &Path::Root("target"), problems);
-            Some((server?, target?))
-        })?;
-        let Plan { replayed, moves } =
-            self.plan(&*self.read(head.head(), false).await?, head, &server, target.clone())?;
-        let server = &server;
-        let start = |(profile, to): (Name, Name)| async move {
-            let head = head.part(server, &profile);
-            let operation =
-                Operation::ReleaseProfile { profile: profile.clone(), to: Some(to.clone()), if_match: None };
-            let checked = self.change(&head, Intent::Apply(operation)).await?;
-            Ok(write_move(&head, &profile, Some(&to), checked))
-        };
-        let moves = replayed.into_iter().map(Ok).chain(join_all(moves.into_iter().map(start)).await);
-        let moves: Vec<Move> = moves.collect::<Result<_, Status>>()?;
-        Ok(v1::EvacuateServerResponse { task: self.begin_evacuation(head, server, target, &moves).await?, moves })
-    }
-
-    /// Groups the tasks of the moves. There are none in a preview, or before the upgrade is finalised.
-    async fn begin_evacuation(
-        &self,
-        head: &ChangeHead,
-        server: &Name,
-        to: Option<Name>,
-        moves: &[Move],
-    ) -> Result<String, Status> {
-        let parts: Vec<_> = moves.iter().filter_map(|part| parse_task_name(&part.outcome.as_ref()?.task)).collect();
-        if parts.is_empty() {
-            return Ok(String::new());
+    /// The server for a deployment that names none. A deployed profile gets its own, so that the state recognises a
+    /// retry and refuses anything else.
+    pub fn choose_server(&self, state: &State, name: &Name) -> Result<Name, Status> {
+        if state.servers().values().all(|stored| !stored.value.shared_spare) {
+            let missing = Err("is required, because the cluster has no shared spare to choose from");
+            return checked(|problems| problems.check(&Path::Root("server"), missing));
         }
-        // The suffix is no profile's name. The digest is constant, because a retry may find other parts.
-        let head = head.part(server, &"*").asking(0);
-        let change = TaskChange::BeginEvacuation { server: server.clone(), to, parts };
-        Ok(head.outcome(self.change(&head, Intent::Apply(Operation::ChangeTask(change))).await?).task)
-    }
-
-    fn plan(&self, state: &State, head: &ChangeHead, server: &Name, target: Option<Name>) -> Result<Plan, Status> {
-        if let Some(unknown) = [server].into_iter().chain(&target).find(|it| !state.servers().contains_key(*it)) {
-            return Err(status::not_found("server", unknown.as_str(), &resource_name(ResourceKind::Server, unknown)));
-        }
-        let (mut replayed, mut profiles, mut earlier_target) = (Vec::new(), Vec::new(), None);
-        for profile in state.profiles().values().map(|it| &it.value) {
-            let Some(binding) = &profile.binding else { continue };
-            if let Some(applied) = head.part(server, &profile.name).replay(state) {
-                earlier_target = binding.target().or(Some(&binding.server).filter(|it| *it != server));
-                let task = task_at(state, applied.revision, Some((ResourceKind::Profile, &profile.name)));
-                let checked = Checked { applied, task, pending: binding.pending.is_some(), ..Checked::default() };
-                replayed.push(write_move(head, &profile.name, earlier_target, checked));
-            } else if let Some(prepared) = binding.prepared.as_ref().filter(|_| binding.server == *server) {
-                let (profile, target) = (profile.name.clone(), prepared.server.clone());
-                return Err(status::of_call(CallError::Rejected(Rejection::LiveMovePrepared { profile, target })));
-            } else if binding.server == *server && binding.phase != (BindingPhase::Releasing { to: None }) {
-                profiles.push(profile);
-            }
+        let resource = resource_name(ResourceKind::Profile, name);
+        let stored =
+            state.profiles().get(name).ok_or_else(|| status::not_found("profile", name.as_str(), &resource))?;
+        if let Some(binding) = &stored.value.binding {
+            return Ok(binding.server.clone());
         }
         let agents = self.cluster.running_agents(state);
-        let fleet = fleet(state, &agents);
-        let moves_to =
-            |to: Option<&Name>| fleet.evacuate(&profiles, to).into_iter().map(|it| fitting(it, to)).collect();
-        // A retry continues with the spare of the first attempt, which is no longer empty.
-        let continued = earlier_target.filter(|_| target.is_none()).map(Some).map(moves_to).and_then(Result::ok);
-        Ok(Plan { replayed, moves: continued.map_or_else(|| moves_to(target.as_ref()), Ok)? })
+        let chosen = fleet(state, &agents).first_server(&stored.value).cloned();
+        chosen
+            .map_err(|problem| status::no_spare(&resource, format!("cannot deploy profile '{name}': {}", problem.text)))
+    }
+
+    pub fn forecast(&self, state: &State, request: &v1::WhatIfRequest) -> Result<v1::WhatIfResponse, Status> {
+        let lost = select(state, request)?;
+        let control = &self.cluster.core().control;
+        let quorum = control.read(|control| control.quorum());
+        let Forecast { lost, quorum, profiles } =
+            what_if(state, control.world(), &quorum, self.cluster.running_agents(state), lost);
+        Ok(v1::WhatIfResponse {
+            servers: lost.servers.iter().map(|name| resource_name(ResourceKind::Server, name)).collect(),
+            directors: lost.directors.iter().map(|name| resource_name(ResourceKind::Director, name)).collect(),
+            quorum_remains: quorum.exists(),
+            voters: quorum.voters as u32,
+            remaining_voters: quorum.running.len() as u32,
+            profiles: profiles.iter().map(write_forecast).collect(),
+            answered_by: resource_name(ResourceKind::Director, self.cluster.own()),
+        })
     }
 }
 
-struct Plan {
-    /// The moves that an earlier attempt with the same request ID has started.
-    replayed: Vec<Move>,
-    /// The other profiles, each with its target.
-    moves: Vec<(Name, Name)>,
-}
-
-fn fitting(Decision { profile, target }: Decision<'_>, chosen: Option<&Name>) -> Result<(Name, Name), Status> {
-    let name = &profile.name;
-    target.map(|it| (name.clone(), it.clone())).map_err(|MoveProblem { text, .. }| {
-        let text = format!("cannot move profile '{name}': {text}");
-        match chosen {
-            Some(_) => status::of_call(CallError::InvalidTarget(text)),
-            None => status::no_spare(&resource_name(ResourceKind::Profile, name), text),
+fn select(state: &State, request: &v1::WhatIfRequest) -> Result<Machines, Status> {
+    let mut lost = checked(|problems| {
+        let mut read = |kind, field, names: &[String]| {
+            names.iter().map(|name| parse_reference(kind, name, &Path::Root(field), problems)).collect::<Option<_>>()
+        };
+        let servers = read(ResourceKind::Server, "servers", &request.servers);
+        let directors = read(ResourceKind::Director, "directors", &request.directors);
+        Some(Machines { servers: servers?, directors: directors? })
+    })?;
+    lost.servers.iter().try_for_each(|name| require_server(state, name))?;
+    if let Some(name) = lost.directors.iter().find(|name| !state.directors().contains_key(*name)) {
+        return Err(status::not_found("director", name.as_str(), &resource_name(ResourceKind::Director, name)));
+    }
+    let is_selected = |labels: &Labels| {
+        !request.labels.is_empty() && request.labels.iter().all(|(key, value)| labels.get(key) == Some(value))
+    };
+    let servers: Vec<_> = state.servers().iter().filter(|(_, stored)| is_selected(&stored.value.labels)).collect();
+    let directors: Vec<_> = state.directors().iter().filter(|(_, stored)| is_selected(&stored.value.labels)).collect();
+    let (field, problem) = match (request.labels.is_empty(), servers.is_empty() && directors.is_empty()) {
+        (false, true) => ("labels", "no server or director has these labels"),
+        (true, _) if lost == Machines::default() => ("servers", "select at least one server, director or label"),
+        _ => {
+            lost.servers.extend(servers.into_iter().map(|(name, _)| name.clone()));
+            lost.directors.extend(directors.into_iter().map(|(name, _)| name.clone()));
+            return Ok(lost);
         }
-    })
+    };
+    checked(|problems| problems.check(&Path::Root(field), Err(problem)))
 }
 
-fn write_move(head: &ChangeHead, profile: &Name, target: Option<&Name>, checked: Checked) -> Move {
-    let (profile, target) = (resource_name(ResourceKind::Profile, profile), reference(ResourceKind::Server, target));
-    Move { profile, target, outcome: Some(head.outcome(checked)) }
+fn write_forecast(ProfileForecast { profile, fate, problem, failovers }: &ProfileForecast<'_>) -> v1::ProfileForecast {
+    let (result, target) = match fate {
+        Fate::Continues => (v1::ForecastResult::Continues, None),
+        Fate::Moves(target) => (v1::ForecastResult::Moves, Some(target)),
+        Fate::Waits(target) => (v1::ForecastResult::Waits, Some(target)),
+        Fate::Stops => (v1::ForecastResult::Stops, None),
+    };
+    v1::ProfileForecast {
+        profile: resource_name(ResourceKind::Profile, &profile.name),
+        server: reference(ResourceKind::Server, profile.binding.as_ref().map(|binding| &binding.server)),
+        result: result.into(),
+        target: reference(ResourceKind::Server, target),
+        problem: problem.as_ref().map(write_move_problem),
+        failovers: *failovers as u32,
+    }
 }

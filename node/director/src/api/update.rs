@@ -88,7 +88,6 @@ impl<M: Message + Name + Default + Clone> Update<M> {
 pub struct Turns(Mutex<BTreeMap<String, Weak<AsyncMutex<()>>>>);
 
 impl Turns {
-    /// A call whose deadline passes continues without a turn, and reports the timeout itself.
     pub async fn take<M>(&self, resource: String, update: &Update<M>, head: &ChangeHead) -> Option<OwnedMutexGuard<()>>
     where
         M: Message + Name + Default + Clone,
@@ -96,6 +95,11 @@ impl Turns {
         if update.is_complete() {
             return None;
         }
+        self.wait_for(resource, head).await
+    }
+
+    /// A call whose deadline passes continues without a turn, and reports the timeout itself.
+    pub async fn wait_for(&self, resource: String, head: &ChangeHead) -> Option<OwnedMutexGuard<()>> {
         timeout_at(head.head().deadline(), self.queue(resource).lock_owned()).await.ok()
     }
 

@@ -14,7 +14,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 use twinrail_common::status::reason::problem;
-use twinrail_proto::domain::{DirectorId, Name, Rail};
+use twinrail_proto::domain::{Director, DirectorId, Name, Rail};
 use twinrail_proto::grpc::internal::v1::ReadIndexRequest;
 use twinrail_proto::grpc::internal::v1::leader_service_client::LeaderServiceClient;
 use twinrail_proto::grpc::v1::Reason;
@@ -30,6 +30,7 @@ const PROBE_EVERY: Duration = Duration::from_secs(2);
 const PROBE_TIMEOUT: Duration = Duration::from_millis(500);
 /// Enough to ask each of nine directors twice.
 const VERSION_QUERIES: usize = 18;
+const RECORD_SERVER_EVERY: Duration = Duration::from_secs(1);
 const CLAIM_TIMEOUT: Duration = Duration::from_secs(5);
 
 #[derive(Debug, thiserror::Error)]
@@ -56,6 +57,7 @@ pub(crate) async fn bootstrap(core: SharedCore) -> BootstrapError {
     tokio::select! {
         error = settle(&core) => error,
         never = probe(&core) => match never {},
+        never = record_server(&core) => match never {},
     }
 }
 
@@ -149,4 +151,26 @@ async fn claim(core: &SharedCore) -> Result<(), CallError> {
     let operation = Operation::ClaimDirector { id: DirectorId(core.own_id), store_id: core.store_id.clone() };
     let (actor, deadline) = (format!("director {}", core.own), Instant::now() + CLAIM_TIMEOUT);
     Cluster::new(core.clone()).apply(operation, actor, deadline).await.map(drop)
+}
+
+/// Gives the director's record the server of its `[namespace]`, unless it names one: the server may have been renamed.
+async fn record_server(core: &SharedCore) -> Infallible {
+    let Some(namespace) = &core.config.namespace else { return std::future::pending().await };
+    let missing_record = || {
+        let state = core.state.read();
+        let is_possible =
+            state.level() >= Vocabulary::RELEASE_0_5 && state.director_beside(&namespace.server).is_none();
+        let own = state.directors().get(&core.own).filter(|own| is_possible && own.value.server.is_none())?;
+        let director = Director { server: Some(namespace.server.clone()), ..own.value.clone() };
+        Some(Operation::UpdateDirector { director, if_match: Some(own.modified) })
+    };
+    loop {
+        tokio::time::sleep(RECORD_SERVER_EVERY).await;
+        if let Some(operation) = missing_record() {
+            let (actor, deadline) = (format!("director {}", core.own), Instant::now() + CLAIM_TIMEOUT);
+            if let Err(error) = Cluster::new(core.clone()).apply(operation, actor, deadline).await {
+                tracing::debug!(%error, "cannot record the server on this machine");
+            }
+        }
+    }
 }

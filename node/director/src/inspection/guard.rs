@@ -8,7 +8,7 @@ use twinrail_raft_store::state::{Applied, MoveStep, Operation};
 
 use super::assess::Mode;
 use super::impact::Impact;
-use super::warnings::Check;
+use super::warnings::{Check, RoomCheck};
 use crate::calls::cluster::Cluster;
 use crate::calls::leader::digest_of_intent;
 use crate::calls::message::{CallError, Intent, LeaderRequest};
@@ -39,6 +39,7 @@ impl Cluster {
         deadline: Instant,
     ) -> Result<Checked, GuardError> {
         let check = Check::of(self.core(), &request);
+        let room = RoomCheck::of(self.core(), &request);
         let preview = request.validate_only;
         let mut checked = self.call_guarded(request, force, deadline).await?;
         if let Some(check) = check {
@@ -50,6 +51,7 @@ impl Cluster {
                     .retain(|warning| warning.reason != listed.reason || warning.resource != listed.resource);
             }
         }
+        checked.warnings.extend(room.into_iter().flat_map(|room| room.run(self.core(), &checked.applied)));
         Ok(checked)
     }
 
@@ -161,6 +163,7 @@ fn can_disrupt(operation: &Operation) -> bool {
         ConfirmOff { .. } => false,
         // These leave devices, disks and services in place.
         Finalize { .. } | SetTiming { .. } | TransferLeadership { .. } | Rename { .. } | RenameAdapter { .. } => false,
+        SetEvacuated { .. } => false,
         UpdatePool { .. } | UpdateQosPolicy { .. } | UpdateQosRates { .. } | EnforceQosPolicies => false,
         UpdateUser { .. } | SetUserKey { .. } | JoinServer { .. } | NoteToken { .. } | NoteRefusal { .. } => false,
         RecordProblems(_) | AcknowledgeProblem { .. } | ChangeTask(_) | ChangeCa(_) => false,

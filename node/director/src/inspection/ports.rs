@@ -50,9 +50,12 @@ impl Cluster {
 
 pub(crate) async fn own_ports(core: &SharedCore) -> ListDirectorPortsResponse {
     let addresses = core.config.rails.addresses();
+    // Before systemd 254, a unit in a network namespace still has the machine's /sys.
+    let moved =
+        core.config.namespace.as_ref().map(|namespace| namespace.ports.iter().map(|port| port.name.clone()).collect());
     let list = move || {
         let rails = Rail::ALL.into_iter().filter_map(|rail| device_of_address(addresses.on(rail)).ok().flatten());
-        let devices = candidates(Path::new(DEVICES), &rails.collect::<Vec<_>>());
+        let devices: Vec<String> = moved.unwrap_or_else(|| candidates(Path::new(DEVICES), &rails.collect::<Vec<_>>()));
         let lan_ports = devices.into_iter().map(|port| Port { up: port_state(&port) == Some(UplinkState::Up), port });
         let san_ports = physical_hbas().into_iter().map(|(hba, up)| Port { port: format!("fc:{hba}"), up });
         ListDirectorPortsResponse { lan_ports: lan_ports.collect(), san_ports: san_ports.collect() }

@@ -14,7 +14,6 @@ use twinrail_common::clock;
 use twinrail_common::config::Mode;
 use twinrail_common::status::qos::is_fault;
 use twinrail_common::telemetry::metrics::{Families, Labels};
-use twinrail_control::fleet;
 use twinrail_datapath::{Cause, Counters, PathState};
 use twinrail_proto::domain::{ResourceKind, UplinkState};
 use twinrail_proto::grpc::v1::AdapterTraffic;
@@ -22,6 +21,7 @@ use twinrail_security::now;
 
 use super::core::{Core, SharedCore};
 use super::raft::peers::Vote;
+use super::servers::spares::coverage;
 use super::status::{AdapterCounts, peer_name};
 use super::vhba::Facts;
 
@@ -141,9 +141,7 @@ fn spares(core: &Core, families: &mut Families<'_>) -> fmt::Result {
         let state = core.state.read();
         let (agents, lost) = (core.running_agents(&state), core.control.read(|it| it.lost_servers(clock::now())));
         stranded = lost.map_or(0, |it| it.stranded(&state, &agents));
-        let withheld = core.control.read(|control| control.delayed_replacements(&state));
-        (uncovered, covered) =
-            fleet(&state, &agents).coverage(&withheld).map_or((0, 0), |it| (it.uncovered.len(), it.losses_covered));
+        (uncovered, covered) = coverage(core, &state).map_or((0, 0), |it| (it.uncovered.len(), it.losses_covered));
     }
     let what = "Profiles that ask for a spare, but cannot leave their lost server (leader only)";
     families.gauge("profiles_stranded", what, stranded as f64)?;

@@ -4,7 +4,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use twinrail_common::clock;
-use twinrail_control::fleet;
 use twinrail_failover::spares::is_protected;
 use twinrail_proto::domain::{
     BindingPhase, Name, PathGrades, Profile, Rail, ResourceKey, ResourceKind, Severity, UplinkState, Vnic,
@@ -21,6 +20,7 @@ use crate::placement::vlan_probes::deployed_vnics;
 use crate::problems::observed::{Cause, DirectorView, LanFault, Observed, Path};
 use crate::problems::profiles::network_of;
 use crate::raft::peers::Vote;
+use crate::servers::spares::coverage;
 use crate::status::{ClusterStatus, DirectorStatus, UplinkStatus};
 
 /// The usage of the store's file system, in percent, from which it is a problem.
@@ -238,8 +238,7 @@ fn uncovered(cluster: &Cluster, state: &State) -> BTreeMap<Name, Cause> {
     if !state.profiles().values().any(|profile| is_protected(&profile.value)) {
         return BTreeMap::new();
     }
-    let agents = cluster.running_agents(state);
-    let coverage = fleet(state, &agents).coverage(&cluster.withheld_replacements(state));
-    let uncovered = coverage.into_iter().flat_map(|coverage| coverage.uncovered);
-    uncovered.map(|(profile, problem)| (profile.name.clone(), write_move_problem(&problem).into())).collect()
+    let coverage = coverage(cluster.core(), state);
+    let uncovered = coverage.iter().flat_map(|coverage| &coverage.uncovered);
+    uncovered.map(|entry| (entry.profile.clone(), write_move_problem(&entry.problem).into())).collect()
 }

@@ -66,7 +66,7 @@ impl Cluster {
                 let found = state.profiles().get(profile)?;
                 Some(self.explained(profile, of_profile(goal, &found.value, report_of(&reports, found), waited(id))))
             }
-            Goal::Evacuate { .. } => {
+            Goal::Evacuate { .. } | Goal::Refill { .. } => {
                 let left = state.parts_of(id).filter(|part| part.end.is_none()).count();
                 Some(Progress::Unfinished(format!("moving profiles, {left} left"), None))
             }

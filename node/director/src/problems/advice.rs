@@ -60,7 +60,7 @@ fn template(reason: Reason) -> Option<&'static str> {
         ProfileUnavailable => "Follow the progress with `twinrail profile show NAME`.",
         ApplicationStopped => "To start it, run `twinrail profile start NAME`.",
         Maintenance => "To end it, run `twinrail profile update NAME --no-maintenance`.",
-        NoSpare => "Add or repair a spare server. `twinrail server update SERVER --spare` makes one.",
+        NoSpare => "Add or repair a spare server: see `--spare` and `--shared-spare` of `twinrail server update`.",
         GuaranteeSuspended => "Lower a guarantee, move a profile, or run `twinrail cluster rebalance`.",
         PoolExhausted => "Before you create more adapters, add a range with `twinrail pool update NAME`.",
         TaskFailed => "Run `twinrail task show NAME` for the possible actions, or `twinrail task dismiss NAME`.",

@@ -71,6 +71,24 @@ impl Findings {
         is_found
     }
 
+    /// If both causes were found, the second one becomes a part of the first, which gets the text.
+    pub fn merge(&mut self, kept: (&str, Reason), merged: (&str, Reason), text: &str) {
+        let is = |key: &ProblemKey, (subject, reason): (&str, Reason)| {
+            key.subject == subject && key.reason == i32::from(reason)
+        };
+        if ![kept, merged].into_iter().all(|cause| self.causes.keys().any(|key| is(key, cause))) {
+            return;
+        }
+        let keys: Vec<ProblemKey> =
+            self.causes.keys().filter(|key| is(key, kept) || is(key, merged)).cloned().collect();
+        let parts: Vec<_> = keys.iter().filter_map(|key| self.causes.remove_entry(key)).collect();
+        for (key, part) in parts {
+            let whole = self.add(key.severity, kept.0, kept.1, text);
+            whole.profiles.extend(part.profiles);
+            whole.adapters.extend(part.adapters);
+        }
+    }
+
     /// A cause that was found with several severities has only the highest.
     pub fn into_causes(mut self) -> BTreeMap<ProblemKey, Finding> {
         let mut seen = BTreeSet::new();

@@ -100,6 +100,17 @@ pub fn check_servers(state: &State, observed: &Observed, findings: &mut Findings
     }
 }
 
+/// A silent machine that is a server and a director has one problem.
+pub fn merge_roles(state: &State, findings: &mut Findings) {
+    for (name, director) in state.directors() {
+        let Some(server) = &director.value.server else { continue };
+        let text = format!("the machine of server {server} and director {name} does not answer on either rail");
+        let (server, director) =
+            (resource_name(ResourceKind::Server, server), resource_name(ResourceKind::Director, name));
+        findings.merge((&server, Reason::ServerOffline), (&director, Reason::DirectorUnreachable), &text);
+    }
+}
+
 /// A machine can have one reason several times, such as for both rails. The texts are then joined.
 fn add_all(subject: &str, causes: &[Cause], findings: &mut Findings) {
     for reason in causes.iter().map(Cause::reason) {

@@ -45,6 +45,7 @@ pub fn detect(state: &State, observed: &Observed) -> Findings {
     profiles::check(state, observed, &mut findings);
     graces::check_releases(state, observed, &mut findings);
     dependencies::check(state, observed, &mut findings);
+    machines::merge_roles(state, &mut findings);
     for (id, task) in state.tasks().iter().filter(|(_, task)| tasks::needs_operator(state, task)) {
         let cause = task.failure().map_or("", |cause| &cause.text);
         let text = format!("failed to {}: {cause}", tasks::summary(&task.goal));

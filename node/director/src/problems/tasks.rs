@@ -48,6 +48,7 @@ pub fn summary(goal: &Goal) -> String {
         Goal::Undeploy { profile } => format!("undeploy profile {profile}"),
         Goal::Move { profile, to } => format!("move profile {profile} to server {to}"),
         Goal::Evacuate { server, to: _ } => format!("evacuate server {server}"),
+        Goal::Refill { server } => format!("refill server {server}"),
         Goal::Drain { director } => format!("drain director {director}"),
         Goal::Upgrade(upgrade) => format!("upgrade the directors to {}", upgrade.version),
     }
@@ -57,6 +58,10 @@ pub fn summary(goal: &Goal) -> String {
 pub(super) fn needs_operator(state: &State, task: &Task) -> bool {
     let is_undone = match &task.goal {
         Goal::Evacuate { server, to: _ } => state.profiles_on(server).next().is_some(),
+        Goal::Refill { server } => {
+            let bindings = state.profiles().values().filter_map(|profile| profile.value.binding.as_ref());
+            bindings.flat_map(Binding::origins).any(|origin| origin == server)
+        }
         goal => !has_arrived(state, goal),
     };
     task.failure().is_some() && !task.dismissed && task.parent.is_none() && is_undone
@@ -156,7 +161,9 @@ pub fn actions(state: &State, id: Revision, task: &Task) -> Vec<TaskAction> {
     };
     match goal {
         Goal::Upgrade(_) | Goal::Drain { .. } => vec![Cancel],
-        Goal::Evacuate { .. } if state.parts_of(id).any(|part| can_force(&part.goal)) => vec![Force],
+        Goal::Evacuate { .. } | Goal::Refill { .. } if state.parts_of(id).any(|part| can_force(&part.goal)) => {
+            vec![Force]
+        }
         _ if can_force(goal) => vec![Force, Cancel],
         _ if binding_of(state, goal).is_some_and(|binding| binding.prepared.is_some()) => vec![Cancel],
         _ => Vec::new(),

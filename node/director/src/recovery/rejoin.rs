@@ -124,6 +124,8 @@ fn stranger(address: IpAddr) -> Option<Director> {
         rails: RailAddresses { a: address, b: address },
         api_address: String::new(),
         store_id: None,
+        server: None,
+        labels: Default::default(),
         rail_mbps: None,
         description: Default::default(),
     })

@@ -147,6 +147,10 @@ impl AgentHub {
         self.agents.lock().get(server).map(|agent| agent.offer.clone())
     }
 
+    pub fn memory(&self, server: &Name) -> Option<u64> {
+        self.agents.lock().get(server)?.offer.memory
+    }
+
     /// The agent's last report on the application of the profile, by the name that the server knows.
     pub fn application(&self, server: &Name, profile: &Name) -> Option<ApplicationReport> {
         self.agents.lock().get(server)?.applications.iter().find(|it| it.profile == profile.as_str()).cloned()
@@ -310,6 +314,7 @@ impl AgentHub {
                 agent.offer.applications = read_defined(&report.defined);
             }
             agent.offer.own_devices = report.own_devices.iter().filter_map(|name| name.parse().ok()).collect();
+            agent.offer.memory = report.memory_bytes;
             agent.watchdog =
                 report.watchdog.chars().filter(|letter| !letter.is_control()).take(LONGEST_VERSION).collect();
             agent.prepared = report.prepared;

@@ -12,12 +12,14 @@
 //!   recovery     the status of applications, and the moves of those that have failed
 //!   dependencies whether the profiles that others start after are running
 //!   spares       the replacement of lost servers
+//!   coverage     which profiles the spares could take
 //! ```
 
 pub mod agents;
 pub mod assignment;
 pub mod claims;
 mod condition;
+pub mod coverage;
 pub mod dependencies;
 pub mod devices;
 mod disk_claims;

@@ -2,12 +2,14 @@
 //! decisions.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use twinrail_control::{Event, LostServers};
-use twinrail_failover::spares::{Agents, Wait};
+use twinrail_failover::spares::{Agents, Coverage};
 use twinrail_proto::domain::{AdapterId, Name};
 use twinrail_raft_store::state::{MoveStep, Operation, State};
 
+use super::coverage::Conditions;
 use crate::calls::cluster::Cluster;
 use crate::core::{Core, SharedCore};
 
@@ -20,13 +22,18 @@ impl Core {
 }
 
 impl Cluster {
-    pub fn withheld_replacements(&self, state: &State) -> BTreeMap<Name, Wait> {
-        self.core().control.read(|control| control.delayed_replacements(state))
-    }
-
     pub fn running_agents(&self, state: &State) -> Agents {
         self.core().running_agents(state)
     }
+}
+
+pub(crate) fn conditions(core: &Core, state: &State) -> Conditions {
+    let (withheld, quorum) = core.control.read(|control| (control.delayed_replacements(state), control.quorum()));
+    Conditions { agents: core.running_agents(state), withheld, quorum }
+}
+
+pub(crate) fn coverage(core: &Core, state: &State) -> Option<Arc<Coverage>> {
+    core.coverage.get(state, conditions(core, state))
 }
 
 /// Reports the frames and SCSI commands that this director has forwarded for each adapter.

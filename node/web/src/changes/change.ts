@@ -64,13 +64,15 @@ export async function send(method: DescMethodUnary, request: JsonObject): Promis
     task?: string;
     token?: Token;
   };
-  const outcomes = (response.moves ?? [response]).flatMap((it) => it.outcome ?? []);
+  const outcomes = [response, ...(response.moves ?? [])].flatMap((it) => it.outcome ?? []);
+  // Several moves can have the same warning.
+  const warnings = new Map(outcomes.flatMap((outcome) => outcome.warnings).map((warning) => [warning.text, warning]));
   return {
     effects: outcomes
       .flatMap((it) => it.effects)
       .filter((it) => !INTERNAL_FIELDS.test(it.field) && !it.resource.startsWith("failovers/")),
     disruptions: outcomes.flatMap((it) => it.disruptions),
-    warnings: outcomes.flatMap((outcome) => outcome.warnings),
+    warnings: [...warnings.values()],
     task: response.task ?? response.outcome?.task ?? "",
     pending: outcomes.some((it) => it.pending),
     token: response.token,

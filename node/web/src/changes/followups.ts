@@ -8,7 +8,7 @@ import { get } from "../model/store";
 import type { ActionProps } from "./Action";
 import type { Change } from "./change";
 import { KINDS, kindOf } from "./kinds";
-import { cancelRelease, drain, evacuate, place, resume, undeploy } from "./operations";
+import { cancelRelease, drain, evacuate, place, refill, resume, undeploy } from "./operations";
 
 export function acknowledge({ name, text, acknowledgedBy }: ClusterProblem): Change {
   const withdraw = acknowledgedBy !== "";
@@ -50,6 +50,8 @@ function repeat({ kind, subject, target }: Task): Change | undefined {
       return undeploy(subject);
     case TaskKind.EVACUATION:
       return evacuate(subject, target);
+    case TaskKind.REFILL:
+      return refill(subject);
     case TaskKind.DRAIN:
       return drain(subject);
     case TaskKind.UPGRADE:

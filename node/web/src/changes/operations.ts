@@ -11,7 +11,7 @@ import { VhbaService } from "@v1/vhba";
 import { VnicService } from "@v1/vnic";
 import type { Option } from "../forms/fields";
 import { short } from "../model/format";
-import { serverCondition } from "../model/health";
+import { serverCondition, spareRole } from "../model/health";
 import { type Adapter, all, isVnic } from "../model/store";
 import type { Change } from "./change";
 import { create, KINDS } from "./kinds";
@@ -24,7 +24,7 @@ function servers(except?: string): () => Option[] {
     all("servers")
       .filter((it) => it.name !== except)
       .map((it) => {
-        const notes = [it.spare && "spare", it.state !== ServerState.ONLINE && serverCondition(it)[1]].filter(Boolean);
+        const notes = [spareRole(it), it.state !== ServerState.ONLINE && serverCondition(it)[1]].filter(Boolean);
         return [it.name, short(it.name) + (notes.length > 0 ? ` (${notes.join(", ")})` : "")];
       });
 }
@@ -63,6 +63,8 @@ export function deployTemplate(template: string, server?: string): Change {
 /** Deploys a profile, or moves it if it is deployed. */
 export function place(profile: Profile, server?: string): Change {
   const verb = profile.binding ? "Move" : "Deploy";
+  const canChoose = !profile.binding && all("servers").some((it) => it.sharedSpare);
+  const more = canChoose ? { none: "The shared spare with the most room" } : { required };
   return {
     title: `${verb} profile ${short(profile.name)}`,
     verb,
@@ -71,7 +73,7 @@ export function place(profile: Profile, server?: string): Change {
       `Its adapters leave ${short(profile.binding.server)}, and keep their MACs and WWNs on the new server.`,
     method: profile.binding ? ProfileService.method.moveProfile : ProfileService.method.deployProfile,
     request: { name: profile.name, ...(server && { server }) },
-    fields: [choice("server", "Server", servers(profile.binding?.server), { required })],
+    fields: [choice("server", "Server", servers(profile.binding?.server), more)],
   };
 }
 
@@ -152,6 +154,12 @@ export function evacuate(name: string, target = ""): Change {
     request: { name, target },
     fields: [choice("target", "Move all profiles to", servers(name), { none: "A spare server" })],
   };
+}
+
+export function refill(name: string): Change {
+  const intro = "Moves back the profiles that a takeover or an evacuation took from it. Their services restart.";
+  const method = ServerService.method.refillServer;
+  return { title: `Refill server ${short(name)}`, verb: "Refill", intro, method, request: { name } };
 }
 
 export function drain(name: string): Change {

@@ -206,6 +206,16 @@ export const application: Field[] = [
     placeholder: "Default",
     hint: "How long traffic continues without a quorum, such as 7 d",
   }),
+  text("memory_bytes", "Memory", { notation: bytes, hint: "What it needs on a spare, such as 48 GiB" }),
+  choice(
+    "priority",
+    "Priority on spares",
+    () => [
+      ["PROFILE_PRIORITY_HIGH", "High"],
+      ["PROFILE_PRIORITY_LOW", "Low"],
+    ],
+    { none: "Default: normal" },
+  ),
   text("spare_labels", "Labels of the spare", { notation: keyValues, hint: "For example: rack=r1" }),
   text("apart", "Keep apart in group", { hint: "Profiles of a group belong on different servers." }),
   text("after", "Start after", { notation: profileNames, hint: "The profiles that the service needs, such as db" }),
@@ -369,6 +379,7 @@ export const user: Field[] = [
 
 export const server: Field[] = [
   flag("spare", "Hot spare", { hint: "A spare is reserved for the profiles of a lost server." }),
+  flag("shared_spare", "Shared spare", { hint: "Runs its own profiles, and takes others while it has room." }),
   text("labels", "Labels", { notation: keyValues, hint: "For example: rack=r1" }),
   text("max_adapters", "Maximum adapters", { notation: integer, placeholder: "256" }),
   railSpeed,
@@ -386,5 +397,7 @@ export const director: Field[] = [
     { required },
   ),
   text("api_address", "API address", { required }),
+  choice("server", "Server on the same machine", every("servers"), { none: "None" }),
+  text("labels", "Labels", { notation: keyValues, hint: "For example: rack=r1" }),
   railSpeed,
 ];

@@ -19,6 +19,7 @@ import {
   loginLink,
   moveHome,
   place,
+  refill,
   restart,
   resume,
   setMaintenance,
@@ -30,7 +31,7 @@ import { History } from "../charts/History";
 import { capital, short } from "../model/format";
 import { uplinkCondition } from "../model/health";
 import { href, select } from "../model/route";
-import { type Adapter, find, openTasks, profilesOn, usedBy } from "../model/store";
+import { type Adapter, find, openTasks, origins, profilesOn, usedBy } from "../model/store";
 import { POOL_COLUMNS, QOS_COLUMNS, USER_COLUMNS } from "../pages/columns";
 import { ProblemsOf } from "../status/problems";
 import { TaskCards } from "../status/tasks";
@@ -96,6 +97,7 @@ function describe(it?: Resource | Adapter): [JSX.Element, Operations?] {
     case "twinrail.v1.Server":
       return view(<ServerDetails server={it} />, {
         Evacuate: profilesOn.value.has(it.name) && (() => evacuate(it.name)),
+        Refill: (it.evacuated || origins.value.has(it.name)) && (() => refill(it.name)),
       });
     case "twinrail.v1.Director":
       return view(

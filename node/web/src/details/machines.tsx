@@ -8,10 +8,10 @@ import type { JSX } from "preact";
 import { call } from "../api/client";
 import { History } from "../charts/History";
 import { ProfileCard } from "../fabric/ProfileCard";
-import { labels, mbps, rate, words } from "../model/format";
-import { directorCondition, serverCondition, uplinkCondition } from "../model/health";
+import { capital, labels, mbps, rate, size, words } from "../model/format";
+import { directorCondition, serverCondition, spareRole, uplinkCondition } from "../model/health";
 import { pathCondition, pathFigures } from "../model/paths";
-import { profilesOn, statusOf, traffic } from "../model/store";
+import { all, profilesOn, statusOf, traffic } from "../model/store";
 import { Badge, Facts, Home, Limited, Problems, Ref, Section } from "../ui/parts";
 import { useLoad } from "../ui/useLoad";
 
@@ -59,6 +59,7 @@ function Paths({ server }: { server: Server }): JSX.Element {
 
 export function ServerDetails({ server }: { server: Server }): JSX.Element {
   const profiles = profilesOn.value.get(server.name) ?? [];
+  const beside = all("directors").find((director) => director.server === server.name);
   const flow = traffic.value?.servers.find((it) => it.server === server.name);
   return (
     <>
@@ -74,7 +75,10 @@ export function ServerDetails({ server }: { server: Server }): JSX.Element {
       <Facts
         of={{
           State: <Badge is={serverCondition(server)} />,
-          Role: server.spare && "Hot spare",
+          Role: server.spare ? "Hot spare" : capital(spareRole(server)),
+          "Same machine": beside && <Ref to={beside.name} />,
+          Memory:
+            server.memoryBytes > 0 && `${size(server.declaredMemoryBytes)} declared of ${size(server.memoryBytes)}`,
           Labels: labels(server.labels),
           Sends: flow && rate(flow.sentBitsPerSecond),
           Receives: flow && rate(flow.receivedBitsPerSecond),
@@ -104,6 +108,8 @@ export function DirectorDetails({ director }: { director: Director }): JSX.Eleme
           Adapters: status?.adapters,
           Datapath: status?.carrier && words(CarrierKind[status.carrier.kind]),
           API: director.apiAddress,
+          "Same machine": director.server && <Ref to={director.server} />,
+          Labels: labels(director.labels),
           ...common(director),
         }}
       />

@@ -1,7 +1,7 @@
 // The details of profiles, adapters and templates.
 
 import { type AdapterTraffic, Bottleneck, type Flow } from "@v1/adapter_traffic";
-import { OnServerLoss } from "@v1/application";
+import { OnServerLoss, ProfilePriority } from "@v1/application";
 import { type Profile, ProfileService } from "@v1/profile";
 import { type Template, TemplateMode, type VhbaTemplate, type VnicTemplate } from "@v1/template";
 import { type Vhba, VhbaService } from "@v1/vhba";
@@ -40,6 +40,8 @@ function applicationFacts(settings: Profile | Template): FactList {
     "On failure": onFailureText(settings),
     "Server loss": onServerLoss === OnServerLoss.SPARE ? "moves to a spare" : "stays",
     "Quorum grace": quorumGrace && seconds.format(`${quorumGrace.seconds}s`),
+    Memory: settings.memoryBytes > 0 && size(settings.memoryBytes),
+    Priority: settings.priority > 0 && words(ProfilePriority[settings.priority]),
     "Spare labels": labels(spareLabels),
     "Apart group": apart,
     "Starts after": settings.after.length > 0 && settings.after.map((name, index) => [index > 0 && ", ", ref(name)]),
@@ -86,6 +88,7 @@ export function ProfileDetails({ profile }: { profile: Profile }): JSX.Element {
           Stopped: profile.stopped && "until you start the service",
           Restarts: application?.restarts,
           Server: ref(binding?.server),
+          "Displaced from": binding && binding.displacedFrom.length > 0 && <Refs to={binding.displacedFrom} />,
           "Moving to": ref(binding?.target),
           "Live move prepared on": ref(binding?.liveMove?.target),
           Template: ref(profile.template),

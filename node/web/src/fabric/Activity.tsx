@@ -11,8 +11,11 @@ import { ProblemSummary } from "../status/problems";
 import { mainTasks, TaskCards } from "../status/tasks";
 import { Callout, Ref, Section } from "../ui/parts";
 import { busier, Rate } from "../ui/Rate";
+import { Forecast } from "./Forecast";
+import { isAsking } from "./whatIf";
 
 export function Activity(): JSX.Element {
+  if (isAsking.value) return <Forecast />;
   return (
     <aside class="panel" aria-labelledby="activity">
       <h2 id="activity">Status</h2>
@@ -51,11 +54,11 @@ function LatestFailover(): JSX.Element | null {
 function Spares(): JSX.Element | null {
   const coverage = cluster.value?.spareCoverage;
   if (!coverage || doubt.value) return null;
-  const { availableSpares, protectedProfiles, serverLossesCovered } = coverage;
+  const { availableSpares, sharedSpares, protectedProfiles, serverLossesCovered } = coverage;
   return (
     <Section title="Spare servers">
       <p>
-        {count(availableSpares, "spare")} available for {count(protectedProfiles, "protected profile")}.
+        {count(availableSpares + sharedSpares, "spare")} available for {count(protectedProfiles, "protected profile")}.
         {protectedProfiles > 0 &&
           serverLossesCovered > 0 &&
           coverage.uncoveredProfiles.length === 0 &&

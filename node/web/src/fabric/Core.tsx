@@ -15,6 +15,7 @@ import { Icon } from "../ui/Icon";
 import { Badge, Home, hue } from "../ui/parts";
 import { Cables } from "./Cables";
 import { countHomes } from "./homes";
+import { lost, onMachineClick } from "./whatIf";
 
 /** Beyond this number, the networks of a kind are drawn as one. */
 const MAX_NETWORKS = 3;
@@ -109,13 +110,24 @@ function DirectorCard({ director }: { director: Director }): JSX.Element {
   const ports = traffic.value?.ports.filter((it) => it.director === name && it.rails.length > 0) ?? [];
   const bits = ports.reduce((sum, it) => sum + it.sentBitsPerSecond + it.receivedBitsPerSecond, 0n);
   const condition = directorCondition(director);
+  const isLost = lost.value.has(name);
   return (
     <li>
-      <a class={`card machine director ${condition[0]}`} href={href(name)} aria-current={selected.value === name}>
+      <a
+        class={`card machine director ${condition[0]}`}
+        href={href(name)}
+        aria-current={selected.value === name}
+        data-lost={isLost}
+        onClick={(event) => onMachineClick(event, name)}
+      >
         <span class="inline">
           <Home director={name} />
-          <small>{statusOf(name)?.leader && "leader"}</small>
-          <Badge is={condition} />
+          <small>
+            {[statusOf(name)?.leader && "leader", director.server && `on ${short(director.server)}`]
+              .filter(Boolean)
+              .join(", ")}
+          </small>
+          <Badge is={isLost ? ["bad", "if lost"] : condition} />
         </span>
         <span class="inline">
           {count(served.value.get(name) ?? 0, "adapter")}

@@ -13,6 +13,7 @@ import { Core } from "./Core";
 import { Draggable } from "./drag";
 import { FirstRun } from "./FirstRun";
 import { MAX_CARDS, Servers, toneOf } from "./Servers";
+import { isAsking, toggleAsking } from "./whatIf";
 
 const filter = signal("");
 const onlyProblems = signal(false);
@@ -49,6 +50,11 @@ export function Fabric(): JSX.Element {
           />
         )}
         {hasMany.value && <Filter label="Server, label or profile" text={filter} />}
+        {(!isEmpty.value || isAsking.value) && (
+          <button type="button" onClick={toggleAsking}>
+            {isAsking.value ? "End what-if" : "What if…"}
+          </button>
+        )}
       </PageHead>
       {isEmpty.value && <FirstRun />}
       <div class="fabric">

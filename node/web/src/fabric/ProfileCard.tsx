@@ -10,14 +10,17 @@ import { Icon } from "../ui/Icon";
 import { Badge, Home, Limited } from "../ui/parts";
 import { Rate } from "../ui/Rate";
 import { Draggable } from "./drag";
+import { forecastCondition, forecasts } from "./whatIf";
 
 export function ProfileCard({ profile }: { profile: Profile }): JSX.Element {
   const [condition, spare] = [profileCondition(profile), spareCondition(profile)];
+  const forecast = forecasts.value.get(profile.name);
   return (
     <div class="profile">
       <div class="inline">
         <Draggable name={profile.name} />
-        {spare && (
+        {forecast && <Badge is={forecastCondition(forecast)} />}
+        {spare && !forecast && (
           <span class={`badge ${spare[0]}`} title={spare[1]}>
             <Icon name="shield" />
             {spare[0] === "good" ? "covered" : spare[1]}

@@ -5,7 +5,7 @@ import { Rail } from "@v1/common";
 import type { Server } from "@v1/server";
 import type { JSX } from "preact";
 import { short } from "../model/format";
-import { profileCondition, serverCondition, serverRail, spareCondition, type Tone } from "../model/health";
+import { profileCondition, serverCondition, serverRail, spareCondition, spareRole, type Tone } from "../model/health";
 import { href, selected } from "../model/route";
 import { all, get, profileOf, profilesOn } from "../model/store";
 import { Icon } from "../ui/Icon";
@@ -14,6 +14,7 @@ import { Cables } from "./Cables";
 import { dropZone } from "./drag";
 import { countHomes } from "./homes";
 import { ProfileCard } from "./ProfileCard";
+import { lost, onMachineClick } from "./whatIf";
 
 export const MAX_CARDS = 24;
 
@@ -52,17 +53,24 @@ export function Servers({ servers }: { servers: Server[] }): JSX.Element {
 
 function Card({ server }: { server: Server }): JSX.Element {
   const profiles = profilesOn.value.get(server.name) ?? [];
+  const isLost = lost.value.has(server.name);
   return (
     <li data-server={server.name}>
       <Cables {...cablesOf(server)} />
       <div
         class={`card machine server ${toneOf(server)} ${server.spare ? "spare" : ""}`}
         aria-current={focused.value === server.name}
+        data-lost={isLost}
       >
-        <a class="inline" href={href(server.name)} draggable={false}>
+        <a
+          class="inline"
+          href={href(server.name)}
+          draggable={false}
+          onClick={(event) => onMachineClick(event, server.name)}
+        >
           <b class="clip">{short(server.name)}</b>
-          <small>{server.spare && "spare"}</small>
-          <Badge is={serverCondition(server)} />
+          <small>{spareRole(server)}</small>
+          <Badge is={isLost ? ["bad", "if lost"] : serverCondition(server)} />
         </a>
         <Limited items={profiles} step={4}>
           {(it) => <ProfileCard key={it.name} profile={it} />}
@@ -84,6 +92,7 @@ interface Summary {
   spare: boolean;
   covered: boolean;
   current: boolean;
+  isLost: boolean;
   /** `[director, adapters][]` as JSON. */
   homes: string;
 }
@@ -93,10 +102,11 @@ function summarize(server: Server): Summary {
   const profiles = profilesOn.value.get(name) ?? [];
   const covered = profiles.length > 0 && profiles.every((it) => spareCondition(it)?.[0] === "good");
   const homes = JSON.stringify([...countHomes(profiles)].sort(([a], [b]) => (a < b ? -1 : 1)));
-  return { name, tone: toneOf(server), ...cablesOf(server), spare, covered, current: focused.value === name, homes };
+  const [current, isLost] = [focused.value === name, lost.value.has(name)];
+  return { name, tone: toneOf(server), ...cablesOf(server), spare, covered, current, isLost, homes };
 }
 
-function Tile({ name, tone, a, b, spare, covered, current, homes }: Summary): JSX.Element {
+function Tile({ name, tone, a, b, spare, covered, current, isLost, homes }: Summary): JSX.Element {
   const shares: [string, number][] = JSON.parse(homes);
   const troubled = tone === "bad" || tone === "warn";
   const notes = [short(name), spare && "spare", covered && "covered by a spare", troubled && "needs attention"];
@@ -111,6 +121,8 @@ function Tile({ name, tone, a, b, spare, covered, current, homes }: Summary): JS
         href={href(name)}
         title={title}
         aria-current={current}
+        data-lost={isLost}
+        onClick={(event) => onMachineClick(event, name)}
         draggable={false}
       >
         <span class="clip">{short(name)}</span>

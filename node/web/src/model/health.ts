@@ -141,6 +141,11 @@ function profileState(profile: Profile): Condition {
   return ["busy", binding.target ? `moving to ${short(binding.target)}` : "leaving"];
 }
 
+export function spareRole({ spare, sharedSpare, evacuated }: Server): string {
+  if (sharedSpare) return evacuated ? "evacuated" : "shared spare";
+  return spare ? "spare" : "";
+}
+
 /** Undefined if the profile does not ask for a spare. */
 export function spareCondition(profile: Profile): Condition | undefined {
   if (!profile.binding || profile.onServerLoss !== OnServerLoss.SPARE) return undefined;

@@ -82,6 +82,8 @@ export function statusOf(director: string): DirectorStatus | undefined {
 export const adapters = computed(() => all("profiles").flatMap(adaptersOf));
 /** Profiles that are not deployed have the key "". */
 export const profilesOn = computed(() => Map.groupBy(all("profiles"), (it) => it.binding?.server ?? ""));
+/** The servers to which a refill would return a profile. */
+export const origins = computed(() => new Set(all("profiles").flatMap((it) => it.binding?.displacedFrom ?? [])));
 export const rates = computed(() => new Map(traffic.value?.adapters.map((it) => [it.adapter, it])));
 
 /** The adapters that refer to each LAN, SAN, pool, QoS policy and access list. */

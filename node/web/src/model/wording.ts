@@ -12,6 +12,7 @@ const FIELDS = new Map(
     port_mbps: "port speed",
     max_adapters: "maximum adapters",
     max_restarts: "maximum restarts",
+    memory_bytes: "memory",
     mac_pool: "MAC pool",
     fixed_mac: "fixed MAC",
     wwn_pool: "WWN pool",

@@ -20,6 +20,7 @@ import {
   profileCondition,
   serverCondition,
   spareCondition,
+  spareRole,
   uplinkCondition,
 } from "../model/health";
 import { type Adapter, all, get, isVnic, profileOf, profilesOn, rates, statusOf, usedBy } from "../model/store";
@@ -61,7 +62,7 @@ const GUARANTEED: Column<Server | Director> = {
 };
 
 export const SERVER_COLUMNS: Columns<Server> = {
-  State: stateColumn(serverCondition, (server) => (server.spare ? "spare" : "")),
+  State: stateColumn(serverCondition, spareRole),
   Profiles: {
     show({ name }) {
       const profiles = profilesOn.value.get(name);

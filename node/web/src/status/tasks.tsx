@@ -29,7 +29,7 @@ const STATE_TONES: Partial<Record<TaskState, Tone>> = {
   [TaskState.FAILED]: "bad",
 };
 
-/** The open tasks, without the parts of an open evacuation or upgrade. */
+/** The open tasks, without the parts of an open evacuation, refill or upgrade. */
 export const mainTasks = computed(() => {
   const names = new Set(openTasks.value.map((task) => task.name));
   return openTasks.value.filter((task) => !names.has(task.parent));
@@ -138,7 +138,7 @@ export function TasksPage(): JSX.Element {
     : "Tasks are recorded once the upgrade to 0.4 is finalised.";
   return (
     <>
-      <PageHead title="Tasks" about="The deployments, moves, evacuations, drains and upgrades of all users." />
+      <PageHead title="Tasks" about="The deployments, moves, evacuations, refills, drains and upgrades of all users." />
       {openTasks.value.length === 0 && <Callout tone="idle" text={idle} />}
       <TaskCards tasks={openTasks.value} step={20} />
       {!isOldDirector.value && <Finished />}

@@ -68,6 +68,17 @@ test("profiles move by drag and drop, by keyboard, and by evacuation", async ({ 
 
   await twinrail("server update s3 --spare", "profile update web-1 --on-server-loss spare");
   await expect(server(ui, "s2")).toContainText("covered");
+  await press(ui, "What if…");
+  await server(ui, "s2").getByRole("link", { name: /^s2/ }).click();
+  await expect(ui.getByRole("complementary", { name: "What if" })).toContainText(/quorum remains.*would move to s3/);
+  await inspect(ui, "what-if");
+  await server(ui, "s3").getByRole("link", { name: /^s3/ }).click();
+  await expect(server(ui, "s2")).toContainText("would stop");
+  await press(ui, "End what-if");
+  await open(ui, "fabric/servers/s1");
+  await press(ui, "Refill");
+  await expect(ui.getByRole("region", { name: "Plan" })).toContainText("web-1");
+  await ui.keyboard.press("Escape");
   await ui.getByRole("link", { name: "web", exact: true }).dragTo(server(ui, "s3"));
   await press(ui, "Deploy");
   await expect(ui.getByRole("dialog")).toContainText(/'s3' is a.* spare/);

@@ -1,8 +1,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::domain::{
-    Application, LunNumber, MAX_DEPENDENCIES, MAX_RESTARTS, Mount, MountOption, MoveProblem, MoveState, Name,
-    OnFailure, OnServerLoss, PhaseTime, ProfileMove, Recovery, ResourceKind,
+    Application, LunNumber, MAX_DEPENDENCIES, MAX_RESTARTS, Memory, Mount, MountOption, MoveProblem, MoveState, Name,
+    OnFailure, OnServerLoss, PhaseTime, Priority, ProfileMove, Recovery, ResourceKind,
 };
 use crate::grpc::v1;
 
@@ -28,11 +28,23 @@ pub struct ApplicationFields {
     pub maintenance: bool,
     pub quorum_grace: Option<prost_types::Duration>,
     pub after: Vec<String>,
+    pub memory_bytes: u64,
+    pub priority: i32,
 }
 
 pub fn write_application(application: &Application) -> ApplicationFields {
     let Application { mounts, service, on_server_loss, spare_labels, vm, recovery } = application;
-    let Recovery { on_failure, max_restarts, apart, spare_old_server, maintenance, quorum_grace, after } = recovery;
+    let Recovery {
+        on_failure,
+        max_restarts,
+        apart,
+        spare_old_server,
+        maintenance,
+        quorum_grace,
+        after,
+        memory,
+        priority,
+    } = recovery;
     let on_failure = match on_failure {
         OnFailure::Nothing => v1::OnFailure::Nothing,
         OnFailure::Restart => v1::OnFailure::Restart,
@@ -55,6 +67,8 @@ pub fn write_application(application: &Application) -> ApplicationFields {
         maintenance: *maintenance,
         quorum_grace: quorum_grace.map(write_grace),
         after: after.iter().map(|name| resource_name(ResourceKind::Profile, name)).collect(),
+        memory_bytes: memory.bytes(),
+        priority: write_priority(*priority).into(),
     }
 }
 
@@ -72,6 +86,8 @@ pub fn read_application(fields: ApplicationFields, at: &Path<'_>, problems: &mut
         maintenance,
         quorum_grace,
         after,
+        memory_bytes,
+        priority,
     } = fields;
     let mounts = read_map(mounts, &at.field("mounts"), problems, read_mount);
     let service = read_optional_name(&service, &at.field("service"), problems);
@@ -89,6 +105,8 @@ pub fn read_application(fields: ApplicationFields, at: &Path<'_>, problems: &mut
         None => Some(None),
     };
     let after = read_dependencies(&after, &at.field("after"), problems);
+    let memory = problems.check(&at.field("memory_bytes"), Memory::try_from(memory_bytes));
+    let priority = problems.check(&at.field("priority"), read_priority(priority));
     let recovery = Recovery {
         on_failure: on_failure?,
         max_restarts: max_restarts?,
@@ -97,6 +115,8 @@ pub fn read_application(fields: ApplicationFields, at: &Path<'_>, problems: &mut
         maintenance,
         quorum_grace: quorum_grace?,
         after: after?,
+        memory: memory?,
+        priority: priority?,
     };
     Some(Application {
         mounts: mounts?,
@@ -126,6 +146,24 @@ fn read_on_failure(value: i32) -> Result<OnFailure, &'static str> {
         Ok(v1::OnFailure::Restart) => Ok(OnFailure::Restart),
         Ok(v1::OnFailure::Move) => Ok(OnFailure::Move),
         Err(_) => Err("must be ON_FAILURE_NOTHING, ON_FAILURE_RESTART or ON_FAILURE_MOVE"),
+    }
+}
+
+/// The default is left out, so that the messages of profiles without a priority are as before.
+fn write_priority(priority: Priority) -> v1::ProfilePriority {
+    match priority {
+        Priority::High => v1::ProfilePriority::High,
+        Priority::Normal => v1::ProfilePriority::Unspecified,
+        Priority::Low => v1::ProfilePriority::Low,
+    }
+}
+
+fn read_priority(value: i32) -> Result<Priority, &'static str> {
+    match v1::ProfilePriority::try_from(value) {
+        Ok(v1::ProfilePriority::High) => Ok(Priority::High),
+        Ok(v1::ProfilePriority::Unspecified | v1::ProfilePriority::Normal) => Ok(Priority::Normal),
+        Ok(v1::ProfilePriority::Low) => Ok(Priority::Low),
+        Err(_) => Err("must be PROFILE_PRIORITY_HIGH, PROFILE_PRIORITY_NORMAL or PROFILE_PRIORITY_LOW"),
     }
 }
 

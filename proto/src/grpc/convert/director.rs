@@ -3,11 +3,13 @@ use crate::domain::{AdminState, Director, DirectorId, DirectorRole, Name, Resour
 use crate::grpc::v1;
 
 use super::{
-    Path, Problems, Stamp, etag, read_description, read_rail_addresses, resource_name, timestamp, write_rail_addresses,
+    Path, Problems, Stamp, etag, parse_optional_reference, read_description, read_rail_addresses, reference,
+    resource_name, timestamp, write_rail_addresses,
 };
 
 pub fn write_director(director: &Director, stamp: Stamp) -> v1::Director {
-    let Director { name, id, role, admin_state, rails, api_address, store_id, rail_mbps, description } = director;
+    let Director { name, id, role, admin_state, rails, api_address, store_id, rail_mbps, description, server, labels } =
+        director;
     v1::Director {
         name: resource_name(ResourceKind::Director, name),
         id: id.0,
@@ -26,6 +28,8 @@ pub fn write_director(director: &Director, stamp: Stamp) -> v1::Director {
         rail_mbps: rail_mbps.unwrap_or(0),
         bandwidth: None,
         description: description.to_string(),
+        server: reference(ResourceKind::Server, server.as_ref()),
+        labels: labels.clone(),
     }
 }
 
@@ -48,7 +52,10 @@ pub fn read_director(message: v1::Director, name: Name, at: &Path<'_>, problems:
         rail_mbps,
         bandwidth: _,
         description,
+        server,
+        labels,
     } = message;
+    let server = parse_optional_reference(ResourceKind::Server, &server, &at.field("server"), problems);
     let description = read_description(&description, at, problems);
     let id = read_id(id, &at.field("id"), problems);
     let role = read_role(role, &at.field("role"), problems);
@@ -66,6 +73,8 @@ pub fn read_director(message: v1::Director, name: Name, at: &Path<'_>, problems:
         store_id: None,
         rail_mbps: Some(rail_mbps).filter(|it| *it != 0),
         description: description?,
+        server: server?,
+        labels,
     })
 }
 

@@ -32,6 +32,8 @@ pub fn write_profile(profile: &Profile, stamp: Stamp) -> v1::Profile {
         maintenance,
         quorum_grace,
         after,
+        memory_bytes,
+        priority,
     } = write_application(application);
     let modified = stamp.modified;
     let there = |id: &AdapterId| {
@@ -58,6 +60,8 @@ pub fn write_profile(profile: &Profile, stamp: Stamp) -> v1::Profile {
         maintenance,
         quorum_grace,
         after,
+        memory_bytes,
+        priority,
         stopped: profile.is_stopped(),
         application: None,
         last_move: last_move.as_ref().map(|it| write_profile_move(name, it)),
@@ -71,12 +75,23 @@ pub fn write_profile(profile: &Profile, stamp: Stamp) -> v1::Profile {
 
 /// A pending release shows as RELEASING: clients wait in that state until the profile has left its server.
 fn write_binding(binding: &Binding) -> v1::Binding {
-    let Binding { server, phase, renamed: _, since: _, pending, prepared, claims: _, former_machine: _ } = binding;
+    let Binding {
+        server,
+        phase,
+        renamed: _,
+        since: _,
+        pending,
+        prepared,
+        claims: _,
+        former_machine: _,
+        displaced_from: _,
+    } = binding;
     let stays = *phase == BindingPhase::Active && pending.is_none();
     v1::Binding {
         server: resource_name(ResourceKind::Server, server),
         state: if stays { v1::BindingState::Active } else { v1::BindingState::Releasing }.into(),
         target: reference(ResourceKind::Server, binding.target().filter(|_| !stays)),
+        displaced_from: binding.origins().map(|origin| resource_name(ResourceKind::Server, origin)).collect(),
         live_move: prepared
             .as_ref()
             .map(|it| v1::LiveMove { target: resource_name(ResourceKind::Server, &it.server), ..Default::default() }),

@@ -21,6 +21,8 @@ pub fn write_server(server: &Server, stamp: Stamp) -> v1::Server {
         labels,
         rail_mbps,
         description,
+        shared_spare,
+        evacuated,
     } = server;
     v1::Server {
         name: resource_name(ResourceKind::Server, name),
@@ -44,6 +46,10 @@ pub fn write_server(server: &Server, stamp: Stamp) -> v1::Server {
         bandwidth: None,
         key: key.map(String::from).unwrap_or_default(),
         description: description.to_string(),
+        shared_spare: *shared_spare,
+        evacuated: *evacuated && *shared_spare,
+        memory_bytes: 0,
+        declared_memory_bytes: 0,
     }
 }
 
@@ -70,6 +76,10 @@ pub fn read_server(message: v1::Server, name: Name, at: &Path<'_>, problems: &mu
         rail_mbps,
         bandwidth: _,
         description,
+        shared_spare,
+        evacuated: _,
+        memory_bytes: _,
+        declared_memory_bytes: _,
     } = message;
     let description = read_description(&description, at, problems);
     let machine_id = read_machine_id(machine_id, &at.field("machine_id"), problems);
@@ -92,6 +102,8 @@ pub fn read_server(message: v1::Server, name: Name, at: &Path<'_>, problems: &mu
         labels,
         rail_mbps: Some(rail_mbps).filter(|it| *it != 0),
         description: description?,
+        shared_spare,
+        evacuated: false,
     })
 }
 

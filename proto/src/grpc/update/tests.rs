@@ -183,7 +183,11 @@ fn an_update_needs_the_present_resource_only_for_the_fields_that_it_keeps() {
     let template =
         v1::Template { vnics: [("a".into(), Default::default())].into(), on_failure: 1, ..Default::default() };
     assert!(Scope::Known.kept_fields(&template).unwrap().contains(&"vnics".to_owned()));
-    assert_eq!(Scope::Whole.kept_fields(&template).unwrap(), ["after"], "a client of 0.4 may have sent it");
+    assert_eq!(
+        Scope::Whole.kept_fields(&template).unwrap(),
+        ["after", "memory_bytes", "priority"],
+        "a client of 0.4 may have sent it"
+    );
     let template = v1::Template { after: vec!["profiles/db".into()], ..template };
     assert_eq!(Scope::Whole.kept_fields(&template), Some(Vec::new()));
 }

@@ -13,7 +13,19 @@ use super::{Described, Effect, Field, compare_each, field, list, optional};
 
 impl Described for Director {
     fn fields(&self) -> Vec<Field> {
-        let Director { name: _, id, role, admin_state, rails, api_address, store_id, rail_mbps, description } = self;
+        let Director {
+            name: _,
+            id,
+            role,
+            admin_state,
+            rails,
+            api_address,
+            store_id,
+            rail_mbps,
+            description,
+            server,
+            labels,
+        } = self;
         let role = match role {
             DirectorRole::Active => "active",
             DirectorRole::Spare => "spare",
@@ -27,6 +39,8 @@ impl Described for Director {
         fields.extend(rail_fields(rails));
         fields.push(field("api_address", api_address));
         fields.extend(optional("store_id", store_id));
+        fields.extend(optional("server", server));
+        fields.extend(label_fields("labels", labels));
         fields.extend(optional("rail_mbps", rail_mbps));
         fields.extend(note(description));
         fields
@@ -55,10 +69,14 @@ impl Described for Server {
             labels,
             rail_mbps,
             description,
+            shared_spare,
+            evacuated,
         } = self;
         let mut fields = Vec::from_iter(optional("machine_id", machine_id));
         fields.extend(rails.iter().flat_map(rail_fields));
         fields.extend([field("spare", spare), field("max_adapters", max_adapters)]);
+        fields.extend(shared_spare.then(|| field("shared_spare", true)));
+        fields.extend((*shared_spare && *evacuated).then(|| field("evacuated", true)));
         fields.extend(forgotten_machines.iter().map(|it| field(format!("forgotten_machines[{it}]"), "yes")));
         fields.extend(optional("renamed_from", renamed_from));
         fields.extend(optional("key", key));
@@ -76,7 +94,17 @@ fn label_fields<'a>(name: &'a str, labels: &'a Labels) -> impl Iterator<Item = F
 impl Described for Application {
     fn fields(&self) -> Vec<Field> {
         let Application { mounts, service, on_server_loss, spare_labels, vm, recovery } = self;
-        let Recovery { on_failure, max_restarts, apart, spare_old_server, maintenance, quorum_grace, after } = recovery;
+        let Recovery {
+            on_failure,
+            max_restarts,
+            apart,
+            spare_old_server,
+            maintenance,
+            quorum_grace,
+            after,
+            memory,
+            priority,
+        } = recovery;
         let mut fields: Vec<Field> = mounts.iter().map(|(name, it)| field(format!("mounts[{name}]"), it)).collect();
         fields.extend(optional("service", service));
         fields.extend((*on_server_loss == OnServerLoss::Spare).then(|| field("on_server_loss", "spare")));
@@ -89,6 +117,8 @@ impl Described for Application {
         fields.extend(maintenance.then(|| field("maintenance", true)));
         fields.extend(optional("quorum_grace", quorum_grace));
         fields.extend(after.iter().map(|name| field(format!("after[{name}]"), true)));
+        fields.extend((!memory.is_none()).then(|| field("memory", memory)));
+        fields.extend((!priority.is_normal()).then(|| field("priority", priority)));
         fields
     }
 }
@@ -289,7 +319,7 @@ impl Described for Profile {
 }
 
 fn binding_text(
-    Binding { server, phase, renamed: _, since: _, pending, prepared, claims: _, former_machine: _ }: &Binding,
+    Binding { server, phase, renamed: _, since: _, pending, prepared, claims: _, former_machine: _, displaced_from: _ }: &Binding,
 ) -> String {
     match phase {
         BindingPhase::Active => match pending.as_ref().map(|it| (&it.to, it.stopping_since)) {

@@ -5,7 +5,7 @@ use twinrail_proto::domain::{
 };
 
 use super::homes::{arrive, leave};
-use super::{move_records, recovery};
+use super::{displacements, move_records, recovery};
 use crate::state::draft::{Draft, adapter_path};
 use crate::state::{Rejection, rules};
 
@@ -23,6 +23,7 @@ pub(super) fn bind(
     if draft.refer::<Server>(server, || "server".to_owned())?.spare {
         return Err(Rejection::ServerIsSpare { profile: profile.clone(), server: server.clone() });
     }
+    displacements::on_chosen(draft, server)?;
     begin(draft, profile, server.clone(), homes)
 }
 
@@ -31,8 +32,9 @@ fn begin(draft: &mut Draft<'_>, profile: &Name, server: Name, homes: &[HomeMove]
     let since = prepared.or((draft.rules >= rules::BINDING_REVISION).then_some(draft.revision));
     let binding = &mut draft.edit::<Profile>(profile)?.binding;
     // The claims move with the profile. Otherwise a waiting writer could take a disk during the move.
-    let claims = binding.take().map(|previous| previous.claims).unwrap_or_default();
-    *binding = Some(Binding { claims, ..Binding::active(server, since) });
+    let kept = binding.take().map(|previous| (previous.claims, previous.displaced_from));
+    let (claims, displaced_from) = kept.unwrap_or_default();
+    *binding = Some(Binding { claims, displaced_from, ..Binding::active(server, since) });
     arrive(draft, profile, homes)
 }
 
@@ -146,6 +148,7 @@ pub(super) fn complete_release(
         leave(released);
         return move_records::on_released(draft, profile);
     };
+    displacements::on_moved(draft, profile, from, &server)?;
     begin(draft, profile, server, homes)?;
     move_records::on_released(draft, profile)
 }

@@ -4,6 +4,7 @@ use twinrail_proto::domain::{
     AdminState, Director, DirectorId, DirectorRole, Lan, Name, Profile, Revision, San, SanSpec,
 };
 
+use super::applications::check_labels;
 use super::checks::{check_machine_text, check_rails, check_text, invalid, other_rails};
 use super::homes::{drop_successors, paths_of_homes};
 use crate::state::Rejection;
@@ -115,6 +116,8 @@ pub(super) fn claim(draft: &mut Draft<'_>, id: DirectorId, store_id: &str) -> Re
 
 fn check(draft: &Draft<'_>, director: &Director) -> Result<(), Rejection> {
     check_rails("director.rails", &director.rails, other_rails(draft, &Director::key(&director.name), director.rails))?;
+    check_labels("director.labels", &director.labels)?;
+    check_server(draft, director)?;
     check_machine_text("director.store_id", &director.store_id)?;
     check_text("director.api_address", &director.api_address, MAX_ADDRESS_TEXT)?;
     let port = director.api_address.rsplit_once(':').filter(|(host, _)| !host.is_empty());
@@ -125,6 +128,16 @@ fn check(draft: &Draft<'_>, director: &Director) -> Result<(), Rejection> {
                 format!("'{}' is not an address; expected host:port, such as d1.example:7400", director.api_address);
             Err(invalid("director.api_address", problem))
         }
+    }
+}
+
+fn check_server(draft: &Draft<'_>, director: &Director) -> Result<(), Rejection> {
+    let Some(server) = &director.server else { return Ok(()) };
+    match draft.all::<Director>().find(|other| other.server == director.server && other.name != director.name) {
+        Some(other) => {
+            Err(invalid("director.server", format!("server {server} already runs beside director {}", other.name)))
+        }
+        None => Ok(()),
     }
 }
 

@@ -11,6 +11,7 @@ pub(super) mod delegation;
 mod delete;
 mod dependencies;
 mod directors;
+mod displacements;
 mod homes;
 mod move_records;
 mod moves;
@@ -95,6 +96,7 @@ fn run_on_machines(draft: &mut Draft<'_>, operation: &Operation) -> Result<(), R
         CreateServer(server) => servers::create(draft, server),
         UpdateServer { server, if_match } => servers::update(draft, server, *if_match),
         ForgetMachine { server, if_match } => servers::forget_machine(draft, server, *if_match),
+        SetEvacuated { server, evacuated } => displacements::set_evacuated(draft, server, *evacuated),
         DeleteServer { name, if_match } => servers::delete(draft, name, *if_match),
         AttachServer { name, machine_id, rails, key } => servers::attach(draft, name, machine_id, *rails, *key),
         JoinServer { name, key, token } => servers::join(draft, name, *key, *token),

@@ -81,7 +81,7 @@ pub(super) fn on_left(draft: &mut Draft<'_>, profile: &Name, server: &Name) -> R
         has_left && other.application.recovery.spare_old_server
     };
     let is_empty = draft.base.profiles_on(server).all(|other| other.name == *profile);
-    if is_empty && draft.all::<Profile>().any(asks) {
+    if is_empty && !draft.require::<Server>(server)?.shared_spare && draft.all::<Profile>().any(asks) {
         draft.edit::<Server>(server)?.spare = true;
     }
     Ok(())

@@ -72,6 +72,9 @@ pub(super) fn rename(
     };
     change_each(draft, |profile| visit_profile(profile, replace));
     change_each(draft, |template| visit_template(template, replace));
+    change_each(draft, |director: &mut Director| {
+        director.server.iter_mut().for_each(|server| replace(ResourceKind::Server, server));
+    });
     change_each(draft, |lan| visit_lan(lan, replace));
     change_each(draft, |san: &mut San| visit_set(ResourceKind::Pool, &mut san.allowed_wwn_pools, replace));
     Ok(())
@@ -150,6 +153,7 @@ fn visit_profile(profile: &mut Profile, visit: impl Fn(ResourceKind, &mut Name))
         if let BindingPhase::Releasing { to: Some(target) } = &mut binding.phase {
             visit(ResourceKind::Server, target);
         }
+        binding.displaced_from.iter_mut().for_each(|server| visit(ResourceKind::Server, server));
         binding.prepared.iter_mut().for_each(|it| visit(ResourceKind::Server, &mut it.server));
         binding.pending.iter_mut().flat_map(|it| &mut it.to).for_each(|it| visit(ResourceKind::Server, it));
     }

@@ -55,7 +55,10 @@ pub(super) fn update(draft: &mut Draft<'_>, server: &Server, if_match: Option<Re
     let rails = server.rails.or(before.rails);
     let (forgotten_machines, renamed_from) =
         (std::mem::take(&mut before.forgotten_machines), before.renamed_from.take());
-    *before = Server { machine_id, rails, forgotten_machines, renamed_from, key: before.key, ..server.clone() };
+    // An evacuation from before the server was a shared spare may be long over.
+    let evacuated = before.evacuated && (before.shared_spare || !server.shared_spare);
+    *before =
+        Server { machine_id, rails, forgotten_machines, renamed_from, key: before.key, evacuated, ..server.clone() };
     Ok(())
 }
 
@@ -151,6 +154,8 @@ fn unknown(name: Name) -> Server {
         labels,
         rail_mbps,
         description: Default::default(),
+        shared_spare: false,
+        evacuated: false,
     }
 }
 
@@ -168,6 +173,9 @@ fn check_key(draft: &Draft<'_>, name: &Name, key: KeyId) -> Result<(), Rejection
 fn check(draft: &Draft<'_>, server: &Server) -> Result<(), Rejection> {
     check_machine_text("server.machine_id", &server.machine_id)?;
     check_labels("server.labels", &server.labels)?;
+    if server.spare && server.shared_spare {
+        return Err(invalid("server.shared_spare", "a server cannot be both a dedicated and a shared spare"));
+    }
     if let Some(rails) = &server.rails {
         check_rails("server.rails", rails, other_rails(draft, &Server::key(&server.name), *rails))?;
     }

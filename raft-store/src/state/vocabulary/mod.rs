@@ -43,10 +43,16 @@ impl Operation {
 
             CreateServer(server) => server.level(),
             // An update ignores these fields.
-            UpdateServer { server, if_match: _ } => {
-                Server { forgotten_machines: Vec::new(), renamed_from: None, key: None, ..server.clone() }.level()
+            UpdateServer { server, if_match: _ } => Server {
+                forgotten_machines: Vec::new(),
+                renamed_from: None,
+                key: None,
+                evacuated: false,
+                ..server.clone()
             }
+            .level(),
             ForgetMachine { server: _, if_match: _ } => Vocabulary::TAKES_BACK,
+            SetEvacuated { server: _, evacuated: _ } => Vocabulary::RELEASE_0_5,
             DeleteServer { name: _, if_match: _ } => Vocabulary::RELEASE_0_1,
             AttachServer { name: _, machine_id: _, rails, key } => {
                 rails.level().max(Vocabulary::ACCESS.when(key.is_some()))

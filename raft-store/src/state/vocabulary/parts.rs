@@ -49,9 +49,13 @@ levels! {
         }
     }
     Director {
-        Self { name: _, id: _, role, admin_state, rails, api_address: _, store_id: _, rail_mbps, description } => {
+        Self {
+            name: _, id: _, role, admin_state, rails, api_address: _, store_id: _, rail_mbps, description, server,
+            labels,
+        } => {
             let speed = RELEASE_0_3.when(rail_mbps.is_some());
-            highest([role.level(), admin_state.level(), rails.level(), speed, description.level()])
+            let place = Vocabulary::RELEASE_0_5.when(server.is_some() || !labels.is_empty());
+            highest([role.level(), admin_state.level(), rails.level(), speed, description.level(), place])
         }
     }
     DirectorRole { Self::Active | Self::Spare | Self::Witness => RELEASE_0_1 }
@@ -60,8 +64,9 @@ levels! {
     Server {
         Self {
             name: _, machine_id: _, rails, spare: _, max_adapters: _, forgotten_machines, renamed_from, key, labels,
-            rail_mbps, description,
+            rail_mbps, description, shared_spare, evacuated,
         } => highest([
+            Vocabulary::RELEASE_0_5.when(*shared_spare || *evacuated),
             description.level(),
             rails.level(),
             Vocabulary::TAKES_BACK.when(!forgotten_machines.is_empty()),
@@ -214,9 +219,11 @@ levels! {
         }
     }
     Recovery {
-        Self { on_failure, max_restarts, apart, spare_old_server, maintenance, quorum_grace, after } => highest([
+        Self {
+            on_failure, max_restarts, apart, spare_old_server, maintenance, quorum_grace, after, memory, priority,
+        } => highest([
             on_failure.level(),
-            Vocabulary::RELEASE_0_5.when(!after.is_empty()),
+            Vocabulary::RELEASE_0_5.when(!after.is_empty() || !memory.is_none() || !priority.is_normal()),
             RELEASE_0_4.when(quorum_grace.is_some()),
             RELEASE_0_4.when(max_restarts.is_some() || apart.is_some() || *spare_old_server || *maintenance),
         ])
@@ -281,6 +288,7 @@ levels! {
     Severity { Self::Critical | Self::Warning | Self::Info => RELEASE_0_4 }
     TaskChange {
         Self::BeginEvacuation { server: _, to: _, parts: _ } | Self::CancelUpgrade | Self::Dismiss(_) => RELEASE_0_4,
+        Self::BeginRefill { server: _, parts: _ } => Vocabulary::RELEASE_0_5,
         Self::BeginUpgrade(upgrade) | Self::AdvanceUpgrade { task: _, upgrade } => upgrade.level(),
         Self::Finish(results) => RELEASE_0_4.max(highest(results.iter().map(|(_, cause)| cause.level()))),
     }

@@ -56,6 +56,7 @@ pub fn parse_operation(verb: &str, words: &mut Line<'_>, state: &State) -> Opera
         "server" => Operation::CreateServer(server(words)),
         "update-server" => Operation::UpdateServer { server: server(words), if_match },
         "forget-machine" => Operation::ForgetMachine { server: words.name(), if_match },
+        "evacuate" | "refill" => Operation::SetEvacuated { server: words.name(), evacuated: verb == "evacuate" },
         "delete-server" => Operation::DeleteServer { name: words.name(), if_match },
         "attach" => {
             let (name, machine_id) = (words.name(), words.next().to_owned());
@@ -280,6 +281,8 @@ fn director(words: &mut Line<'_>) -> Director {
         rails: rails(words).unwrap_or(own),
         api_address: words.option("api").unwrap_or_else(|| format!("{name}.example:7400")),
         store_id: words.option("store"),
+        server: words.option("beside").map(|server| parse(&server)),
+        labels: labels(words),
         name,
         rail_mbps: speed(words),
         description: Default::default(),
@@ -292,6 +295,8 @@ fn server(words: &mut Line<'_>) -> Server {
         machine_id: words.option("machine"),
         rails: rails(words),
         spare: words.flag("spare"),
+        shared_spare: words.flag("shared"),
+        evacuated: false,
         max_adapters: words.number("max").unwrap_or(256) as u32,
         forgotten_machines: Vec::new(),
         key: None,

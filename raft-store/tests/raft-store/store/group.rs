@@ -152,6 +152,8 @@ fn create_server(name: &Name) -> Command {
         rails: None,
         spare: false,
         max_adapters: 8,
+        shared_spare: false,
+        evacuated: false,
         forgotten_machines: Vec::new(),
         key: None,
         renamed_from: None,

@@ -26,6 +26,8 @@ async fn found(path: &Path) {
         rails,
         api_address: "d1:7400".to_owned(),
         store_id: Some("gone".to_owned()),
+        server: None,
+        labels: Default::default(),
         rail_mbps: None,
         description: Default::default(),
     };

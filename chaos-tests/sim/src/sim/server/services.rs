@@ -140,6 +140,12 @@ impl Server {
         report.is_some_and(|report| report.progress.state() == State::Running)
     }
 
+    /// Whether a service has hung while it was starting, which only the application's timeout ends.
+    pub fn has_hung_start(&self) -> bool {
+        let mut machines = self.services.by_profile.values().map(|service| &service.machine);
+        machines.any(|machine| machine.process == Process::Hangs && !machine.record.started)
+    }
+
     /// Whether the service has crashed, and its settings allow no further restart here.
     pub fn has_given_up(&self, profile: &Name) -> bool {
         self.services.by_profile.get(profile).is_some_and(|service| service.machine.has_crashed_for_good())

@@ -46,8 +46,9 @@ fn name(text: &str) -> Name {
 
 fn operations(params: &Params, names: &Names) -> Vec<Operation> {
     let mut operations = vec![Operation::Found { cluster: "sim".to_owned() }];
-    operations
-        .extend((0u8..).zip(&names.directors).map(|(it, name)| Operation::CreateDirector(director(it, name, params))));
+    operations.extend(
+        (0u8..).zip(&names.directors).map(|(it, name)| Operation::CreateDirector(director(it, name, params, names))),
+    );
     operations.extend((0u8..).zip(&names.servers).map(|(it, name)| Operation::CreateServer(server(it, name, params))));
     let uplinks: BTreeMap<Name, String> = names.directors.iter().map(|it| (it.clone(), "lan0".to_owned())).collect();
     operations.push(Operation::CreateLan(Lan {
@@ -71,7 +72,7 @@ fn operations(params: &Params, names: &Names) -> Vec<Operation> {
         operations.push(Operation::CreateProfile { name: profile.clone(), spec: profile_spec(number, params) });
         operations.push(Operation::BindProfile { profile, server, homes: Vec::new(), if_match: None });
     }
-    if params.spare_servers > 0 {
+    if params.has_spares() {
         let (timing, server_lost_after_ms) = (Timing::default(), Some(SERVER_LOST_AFTER / MILLI));
         operations.push(Operation::SetTiming {
             timing,
@@ -82,12 +83,14 @@ fn operations(params: &Params, names: &Names) -> Vec<Operation> {
         });
     }
     let has_grace = !params.grace.is_none();
-    operations.extend((params.services || has_grace).then_some(Operation::Finalize { level: Vocabulary::NEWEST.0 }));
+    operations.extend(
+        (params.services || params.compact || has_grace).then_some(Operation::Finalize { level: Vocabulary::NEWEST.0 }),
+    );
     operations.extend(has_grace.then(|| set_grace(params.grace)));
     operations
 }
 
-fn director(number: u8, name: &Name, params: &Params) -> Director {
+fn director(number: u8, name: &Name, params: &Params, names: &Names) -> Director {
     let actives = params.directors - params.spares - params.witnesses;
     let role = match number {
         it if it < actives => DirectorRole::Active,
@@ -102,6 +105,8 @@ fn director(number: u8, name: &Name, params: &Params) -> Director {
         rails: rails(number + 1),
         api_address: format!("{name}:7400"),
         store_id: None,
+        server: names.servers.get(usize::from(number)).filter(|_| params.compact).cloned(),
+        labels: Default::default(),
         rail_mbps: None,
         description: Default::default(),
     }
@@ -115,6 +120,8 @@ fn server(number: u8, name: &Name, params: &Params) -> Server {
         machine_id,
         rails,
         spare: number >= params.ordinary_servers(),
+        shared_spare: params.compact,
+        evacuated: false,
         max_adapters: 64,
         forgotten_machines,
         renamed_from,
@@ -150,7 +157,7 @@ fn pool(params: &Params, of: &str, ranges: PoolRanges) -> Operation {
 fn profile_spec(number: u8, params: &Params) -> ProfileSpec {
     let vhba = VhbaSpec { san: name(SAN), qos: None, wwn: WwnSource::Pool(name("wwns")), luns: LunChoice::default() };
     let vhbas = if number < 2 { BTreeMap::from([(name(&format!("h{number}")), vhba)]) } else { BTreeMap::new() };
-    let on_server_loss = if params.spare_servers > 0 && number != 2 { OnServerLoss::Spare } else { OnServerLoss::Stay };
+    let on_server_loss = if params.has_spares() && number != 2 { OnServerLoss::Spare } else { OnServerLoss::Stay };
     let service = (params.services && number != 1).then(|| name(SERVICE));
     let recovery = match number {
         0 | 2 if params.services => {

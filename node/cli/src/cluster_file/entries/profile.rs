@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 use twinrail_proto::domain::{
-    Application, Labels, Name, OnFailure, OnServerLoss, Recovery, ResourceKind, TemplateMode,
+    Application, Labels, Memory, Name, OnFailure, OnServerLoss, Priority, Recovery, ResourceKind, TemplateMode,
 };
 use twinrail_proto::grpc::convert::{ApplicationFields, reference, write_application};
 use twinrail_proto::grpc::v1;
@@ -49,6 +49,10 @@ pub struct Template {
     pub quorum_grace: Option<Grace>,
     #[serde(skip_serializing_if = "is_default")]
     pub after: BTreeSet<Name>,
+    #[serde(skip_serializing_if = "is_default")]
+    pub memory: Memory,
+    #[serde(skip_serializing_if = "is_default")]
+    pub priority: Priority,
 }
 
 fn is_initial(mode: &TemplateMode) -> bool {
@@ -65,7 +69,17 @@ impl Template {
     /// A copied template without adapters.
     pub fn of_application(application: Application) -> Self {
         let Application { mounts, service, on_server_loss, spare_labels, vm, recovery } = application;
-        let Recovery { on_failure, max_restarts, apart, spare_old_server, maintenance, quorum_grace, after } = recovery;
+        let Recovery {
+            on_failure,
+            max_restarts,
+            apart,
+            spare_old_server,
+            maintenance,
+            quorum_grace,
+            after,
+            memory,
+            priority,
+        } = recovery;
         Self {
             description: String::new(),
             mode: TemplateMode::Initial,
@@ -83,6 +97,8 @@ impl Template {
             maintenance,
             quorum_grace: quorum_grace.map(Grace),
             after,
+            memory,
+            priority,
         }
     }
 
@@ -104,6 +120,8 @@ impl Template {
             maintenance,
             quorum_grace,
             after,
+            memory,
+            priority,
         } = self;
         Application {
             mounts: read_mounts(mount),
@@ -119,6 +137,8 @@ impl Template {
                 maintenance: *maintenance,
                 quorum_grace: quorum_grace.map(|Grace(grace)| grace),
                 after: after.clone(),
+                memory: *memory,
+                priority: *priority,
             },
         }
     }
@@ -141,6 +161,8 @@ impl Template {
             maintenance,
             quorum_grace,
             after,
+            memory_bytes,
+            priority,
         } = write_application(&self.application());
         Ok(v1::Template {
             name: String::new(),
@@ -159,6 +181,8 @@ impl Template {
             maintenance,
             quorum_grace,
             after,
+            memory_bytes,
+            priority,
             etag: String::new(),
             create_time: None,
             update_time: None,
@@ -184,6 +208,8 @@ impl Template {
             maintenance,
             quorum_grace,
             after,
+            memory_bytes,
+            priority,
             etag: _,
             create_time: _,
             update_time: _,
@@ -206,6 +232,8 @@ impl Template {
             maintenance,
             quorum_grace,
             after,
+            memory_bytes,
+            priority,
         };
         Ok(Self {
             description,
@@ -253,6 +281,10 @@ pub struct Profile {
     pub quorum_grace: Option<Grace>,
     #[serde(skip_serializing_if = "is_default")]
     pub after: BTreeSet<Name>,
+    #[serde(skip_serializing_if = "is_default")]
+    pub memory: Option<Memory>,
+    #[serde(skip_serializing_if = "is_default")]
+    pub priority: Option<Priority>,
 }
 
 impl Profile {
@@ -274,6 +306,8 @@ impl Profile {
             maintenance,
             quorum_grace,
             after,
+            memory,
+            priority,
         } = self;
         Application {
             mounts: read_mounts(mount),
@@ -289,13 +323,25 @@ impl Profile {
                 maintenance: maintenance.unwrap_or_default(),
                 quorum_grace: quorum_grace.map(|Grace(grace)| grace),
                 after: after.clone(),
+                memory: memory.unwrap_or_default(),
+                priority: priority.unwrap_or_default(),
             },
         }
     }
 
     pub fn with_application(self, application: Application) -> Self {
         let Application { mounts, service, on_server_loss, spare_labels, vm, recovery } = application;
-        let Recovery { on_failure, max_restarts, apart, spare_old_server, maintenance, quorum_grace, after } = recovery;
+        let Recovery {
+            on_failure,
+            max_restarts,
+            apart,
+            spare_old_server,
+            maintenance,
+            quorum_grace,
+            after,
+            memory,
+            priority,
+        } = recovery;
         Self {
             description: self.description,
             template: self.template,
@@ -313,6 +359,8 @@ impl Profile {
             maintenance: maintenance.then_some(true),
             quorum_grace: quorum_grace.map(Grace),
             after,
+            memory: Some(memory).filter(|memory| !memory.is_none()),
+            priority: Some(priority).filter(|priority| !priority.is_normal()),
         }
     }
 
@@ -330,6 +378,8 @@ impl Profile {
             maintenance,
             quorum_grace,
             after,
+            memory_bytes,
+            priority,
         } = write_application(&self.application());
         Ok(v1::Profile {
             name: String::new(),
@@ -348,6 +398,8 @@ impl Profile {
             maintenance,
             quorum_grace,
             after,
+            memory_bytes,
+            priority,
             stopped: false,
             binding: None,
             application: None,
@@ -378,6 +430,8 @@ impl Profile {
             maintenance,
             quorum_grace,
             after,
+            memory_bytes,
+            priority,
             stopped: _,
             binding: _,
             application: _,
@@ -401,6 +455,8 @@ impl Profile {
             maintenance,
             quorum_grace,
             after,
+            memory_bytes,
+            priority,
         };
         let mut entry = Self::default().with_application(application::describe(fields)?);
         entry.description = description;

@@ -79,15 +79,19 @@ fn access_list() -> impl Strategy<Value = AccessList> {
 fn recovery() -> impl Strategy<Value = Recovery> {
     let on_failure = prop_oneof![Just(OnFailure::Nothing), Just(OnFailure::Restart), Just(OnFailure::Move)];
     let parts = (on_failure, of(1u32..=100), of(name()), any::<bool>(), any::<bool>(), of(0u32..=1_000_000));
-    (parts, btree_set(name(), 0..3)).prop_map(
-        |((on_failure, max_restarts, apart, spare_old_server, maintenance, grace), after)| Recovery {
-            after,
-            quorum_grace: grace.map(|seconds| seconds.try_into().unwrap()),
-            on_failure,
-            max_restarts,
-            apart,
-            spare_old_server,
-            maintenance,
+    (parts, btree_set(name(), 0..3), 0u64..5_000, 0usize..3).prop_map(
+        |((on_failure, max_restarts, apart, spare_old_server, maintenance, grace), after, mebibytes, priority)| {
+            Recovery {
+                memory: (mebibytes << 20).try_into().unwrap(),
+                priority: twinrail_proto::domain::Priority::ALL[priority],
+                after,
+                quorum_grace: grace.map(|seconds| seconds.try_into().unwrap()),
+                on_failure,
+                max_restarts,
+                apart,
+                spare_old_server,
+                maintenance,
+            }
         },
     )
 }

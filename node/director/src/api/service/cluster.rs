@@ -133,6 +133,11 @@ impl v1::cluster_service_server::ClusterService for Api {
         Ok(Response::new(v1::RotateCaResponse { outcome: Some(self.request_ca_rotation(head, request).await?) }))
     }
 
+    async fn what_if(&self, request: Request<v1::WhatIfRequest>) -> Reply<v1::WhatIfResponse> {
+        let (head, request) = Head::split(request);
+        self.forecast(&*self.read(&head, request.stale_ok).await?, &request).map(Response::new)
+    }
+
     async fn list_paths(&self, request: Request<v1::ListPathsRequest>) -> Reply<v1::ListPathsResponse> {
         let v1::ListPathsRequest { peer, page_size, page_token } = request.into_inner();
         let pager = checked(|problems| {

@@ -29,6 +29,11 @@ standard_service! {
             self.evacuate(&head, &name, &target).await.map(Response::new)
         }
 
+        async fn refill_server(&self, request: Request<v1::RefillServerRequest>) -> Reply<v1::RefillServerResponse> {
+            let (head, v1::RefillServerRequest { name, request_id, validate_only, force }) = Head::split(request);
+            self.refill(&head.change(request_id, validate_only).forced(force), &name).await.map(Response::new)
+        }
+
         async fn confirm_server_off(
             &self,
             request: Request<v1::ConfirmServerOffRequest>,

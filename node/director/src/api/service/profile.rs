@@ -13,7 +13,7 @@ use crate::api::input::read_profile;
 use crate::api::page::{Page, Pager};
 use crate::api::resource::{Changed, ReadableResource, addressed, checked, stamp};
 use crate::api::{Api, status};
-use crate::{Checked, Intent};
+use crate::{Checked, Intent, digest};
 
 #[tonic::async_trait]
 impl v1::profile_service_server::ProfileService for Api {
@@ -122,6 +122,10 @@ impl v1::profile_service_server::ProfileService for Api {
     async fn deploy_profile(&self, request: Request<v1::DeployProfileRequest>) -> Reply<v1::DeployProfileResponse> {
         let (head, v1::DeployProfileRequest { name, server, etag, request_id, validate_only }) = Head::split(request);
         let head = head.change(request_id, validate_only);
+        if server.is_empty() {
+            let (profile, outcome) = self.deploy_on_shared_spare(head, &name, &etag).await?;
+            return Ok(Response::new(v1::DeployProfileResponse { profile, outcome: Some(outcome) }));
+        }
         let (profile, server, if_match) = read_target(&name, &server, &etag)?;
         // No homes: the leader plans them when it gets the call.
         let operation = Operation::BindProfile { profile: profile.clone(), server, homes: Vec::new(), if_match };
@@ -215,6 +219,22 @@ fn read_target(name: &str, server: &str, etag: &str) -> Result<(Name, Name, Opti
 }
 
 impl Api {
+    /// Concurrent calls take turns, so that each sees the memory that the others have used.
+    async fn deploy_on_shared_spare(
+        &self,
+        head: ChangeHead,
+        name: &str,
+        etag: &str,
+    ) -> Result<Changed<v1::Profile>, Status> {
+        let (profile, if_match) = addressed(ResourceKind::Profile, name, etag)?;
+        let _turn = self.turns.wait_for("shared spares".to_owned(), &head).await;
+        let server = self.choose_server(&*self.read(head.head(), false).await?, &profile)?;
+        // A retry may choose another server.
+        let head = head.asking(digest(format!("deploy {profile} {etag}").as_bytes()));
+        let operation = Operation::BindProfile { profile: profile.clone(), server, homes: Vec::new(), if_match };
+        self.change_profile(&head, profile, operation).await
+    }
+
     async fn create_deployed(
         &self,
         head: &ChangeHead,

@@ -146,6 +146,7 @@ fn kind(goal: &Goal) -> v1::TaskKind {
         Goal::Undeploy { .. } => v1::TaskKind::Undeployment,
         Goal::Move { .. } => v1::TaskKind::Move,
         Goal::Evacuate { .. } => v1::TaskKind::Evacuation,
+        Goal::Refill { .. } => v1::TaskKind::Refill,
         Goal::Drain { .. } => v1::TaskKind::Drain,
         Goal::Upgrade(_) => v1::TaskKind::Upgrade,
     }
@@ -154,7 +155,7 @@ fn kind(goal: &Goal) -> v1::TaskKind {
 fn remaining(state: &State, id: Revision, goal: &Goal) -> Vec<String> {
     match goal {
         Goal::Deploy { .. } | Goal::Undeploy { .. } | Goal::Move { .. } => Vec::new(),
-        Goal::Evacuate { .. } => {
+        Goal::Evacuate { .. } | Goal::Refill { .. } => {
             let open = state.parts_of(id).filter(|part| part.is_open());
             open.map(|part| reference(ResourceKind::Profile, part.goal.profile())).collect()
         }

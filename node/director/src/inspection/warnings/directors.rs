@@ -1,7 +1,7 @@
-//! The consequences of draining or removing a director.
+//! The consequences of draining or removing a director, and of a machine that is a director and a server.
 
 use twinrail_failover::placement;
-use twinrail_proto::domain::{Name, ResourceKind};
+use twinrail_proto::domain::{AdminState, Name, ResourceKind};
 use twinrail_proto::grpc::convert::{adapter_name, resource_name};
 use twinrail_proto::grpc::v1::{Disruption, Reason};
 
@@ -26,6 +26,26 @@ pub(super) fn drain(core: &Core, director: &Name) -> Vec<Disruption> {
         });
         warnings.collect()
     })
+}
+
+/// A drain does not prepare the server on the director's machine for a shutdown.
+pub(super) fn busy_server(core: &Core, director: &Name) -> Option<Disruption> {
+    let state = core.state.read();
+    let server = state.directors().get(director)?.value.server.as_ref()?;
+    state.profiles_on(server).next()?;
+    let text = format!(
+        "server {server} is on the same machine and has profiles: before a shutdown, also run `twinrail server evacuate \
+         {server}`"
+    );
+    Some(warning(resource_name(ResourceKind::Server, server), Reason::SameMachine, text))
+}
+
+pub(super) fn undrained_director(core: &Core, server: &Name) -> Option<Disruption> {
+    let state = core.state.read();
+    let name = &state.director_beside(server).filter(|director| director.admin_state != AdminState::Drained)?.name;
+    let text =
+        format!("director {name} is on the same machine: before a shutdown, also run `twinrail director drain {name}`");
+    Some(warning(resource_name(ResourceKind::Director, name), Reason::SameMachine, text))
 }
 
 pub(super) fn removal(core: &Core, director: &Name) -> Disruption {

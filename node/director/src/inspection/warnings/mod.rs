@@ -7,6 +7,7 @@ mod directors;
 mod diskless;
 mod luns;
 mod networks;
+mod spares;
 mod targets;
 
 use std::time::Duration;
@@ -17,6 +18,7 @@ use twinrail_proto::grpc::v1::{Disruption, Reason};
 use twinrail_raft_store::state::{Applied, Operation, ServiceAction};
 
 pub(crate) use self::directors::staying_adapters;
+pub(super) use self::spares::RoomCheck;
 use super::dependencies;
 use crate::calls::cluster::Cluster;
 use crate::calls::message::{Intent, LeaderRequest};
@@ -36,6 +38,7 @@ pub(super) enum Check {
     /// Addresses and LUNs, with the profile's previous version if the sessions of its vHBAs are of interest.
     Settings(Option<Box<Profile>>),
     Drain(Name),
+    Evacuation(Name),
     Deployment,
     Removal(Disruption),
     Stop(Name),
@@ -59,6 +62,7 @@ impl Check {
             | UpdateDirector { director: Director { name, admin_state: AdminState::Drained, .. }, .. } => {
                 Self::Drain(name.clone())
             }
+            SetEvacuated { server, evacuated: true } => Self::Evacuation(server.clone()),
             DeleteDirector { name, .. } => Self::Removal(directors::removal(core, name)),
             ControlService { profile, action: ServiceAction::Stop | ServiceAction::Restart, .. } => {
                 Self::Stop(profile.clone())
@@ -78,7 +82,10 @@ impl Check {
         }
         let resources: Vec<&Resource> = applied.events.iter().filter_map(|event| event.resource.as_ref()).collect();
         let mut warnings = match &self {
-            Self::Drain(director) => directors::drain(core, director),
+            Self::Drain(director) => {
+                directors::drain(core, director).into_iter().chain(directors::busy_server(core, director)).collect()
+            }
+            Self::Evacuation(server) => directors::undrained_director(core, server).into_iter().collect(),
             Self::Removal(warning) => vec![warning.clone()],
             Self::Stop(profile) => dependencies::of_stop(core, profile),
             Self::Settings(_) => networks::check_addresses(core, &resources, deadline).await,

@@ -1,7 +1,7 @@
 //! Each fault is listed once, at its cause.
 
 use twinrail_failover::Moment;
-use twinrail_proto::domain::{AdapterId, Rail, ResourceKind};
+use twinrail_proto::domain::{AdapterId, Director, Rail, ResourceKind};
 use twinrail_proto::grpc::v1::Reason;
 use twinrail_raft_store::state::{Operation, ServiceAction, State};
 
@@ -93,6 +93,19 @@ fn a_fault_is_critical_only_if_a_profile_depends_on_it() {
     let without = |director| after(|observed| drop(observed.directors.insert(name(director), dead.clone())));
     assert_eq!(without("d3"), ["Warning directors/d3 DirectorUnreachable"]);
     assert_eq!(without("d1"), ["Critical directors/d1 DirectorUnreachable a"]);
+}
+
+#[test]
+fn a_silent_machine_with_both_roles_has_one_problem() {
+    let mut state = cluster();
+    let director = Director { server: Some(name("s2")), ..state.directors()[&name("d1")].value.clone() };
+    apply(&mut state, Operation::UpdateDirector { director, if_match: None });
+    let mut observed = healthy(&state);
+    let dead = DirectorView { failure: Some(Cause::new(Reason::DirectorUnreachable, "")), ..Default::default() };
+    observed.directors.insert(name("d1"), dead);
+    assert_eq!(settled(&detect(&state, &observed)), ["Critical directors/d1 DirectorUnreachable a"]);
+    observed.servers.remove(&name("s2"));
+    assert_eq!(settled(&detect(&state, &observed)), ["Critical servers/s2 ServerOffline a"]);
 }
 
 #[test]

@@ -43,6 +43,8 @@ fn cluster_at(Vocabulary(level): Vocabulary) -> State {
             rails: rails(number),
             api_address: format!("{director}:7400"),
             store_id: None,
+            server: None,
+            labels: Default::default(),
             rail_mbps: None,
             description: Description::default(),
         };
