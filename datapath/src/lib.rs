@@ -45,6 +45,7 @@ pub mod head;
 mod kernel;
 mod learned;
 mod lease;
+mod link_speed;
 pub mod liveness;
 mod neighbours;
 mod outbox;
@@ -86,6 +87,7 @@ pub use event::{Event, Events};
 pub use filter::{Filter, RuleMatches};
 pub use kernel::{DatapathKind, LeaseGate, beacon_group, remove_remnants};
 pub use lease::{Grant, Lease, Pause, StallGuard};
+pub use link_speed::{DIRECTOR_MACVLANS, SERVER_MACVLANS, link_speed};
 pub use liveness::DownCause;
 pub use neighbours::{announce_addresses, probe_address};
 pub use pacing::DORMANT_HELLO_INTERVAL;
@@ -104,7 +106,7 @@ pub use server::{Carried, ServerAdapter, ServerDatapath, ServerTable};
 pub use tempo::Tempo;
 pub use twinrail_datapath_sys::{
     InterfaceAddress, LinkTraffic, Notifications, WatchdogDevice, begin_connection, device_of_address,
-    discard_on_close, interface_addresses, interface_index, link_speed, link_traffic, listen_on_rail, load_kernel,
+    discard_on_close, interface_addresses, interface_index, link_traffic, listen_on_rail, load_kernel,
     mark_control_stream, monotonic_ns, mtu_of_address, remove_moved_links, reset_inherited_settings,
 };
 pub use waiter::{Bell, Waiter};

@@ -5,7 +5,9 @@ use std::os::linux::net::SocketAddrExt;
 use std::os::unix::net::{SocketAddr, UnixDatagram};
 
 use twinrail_datapath_sys::htb::{self, ClassStats};
-use twinrail_datapath_sys::{interface_index, interfaces, link_speed, link_traffic, monotonic_ns};
+use twinrail_datapath_sys::{interface_index, interfaces, link_traffic, monotonic_ns};
+
+use crate::link_speed;
 
 use super::grant::Grantor;
 use super::plan::{self, DEFAULT, Demand, ROOT, Settings};

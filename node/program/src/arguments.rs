@@ -6,7 +6,7 @@ use clap::{Args, CommandFactory, Parser, Subcommand};
 use twinrail_cli as cli;
 use twinrail_common::process::version;
 
-use crate::{boot, diagnose, join, server_status};
+use crate::{boot, diagnose, join, namespace, server_status};
 
 /// Run and manage Twinrail, a clustered I/O director that provides servers with virtual NICs and HBAs.
 ///
@@ -22,7 +22,6 @@ pub struct Arguments {
 }
 
 #[derive(Subcommand)]
-#[expect(clippy::large_enum_variant, reason = "a process has one")]
 pub enum Command {
     /// Run a director (--config), or manage the cluster's directors.
     ///
@@ -81,6 +80,11 @@ pub enum DirectorVerb {
         #[arg(long, value_name = "FILE")]
         config: PathBuf,
     },
+    /// Set up or remove the network namespace of a director that runs beside a server.
+    ///
+    /// twinrail-namespace.service runs these commands. The configuration's `[namespace]` section describes the devices.
+    #[command(subcommand)]
+    Namespace(namespace::Step),
     /// Delete the director's NPIV ports when its lease ends. The director starts this process.
     #[command(hide = true)]
     GuardPorts {

@@ -6,6 +6,7 @@ mod boot;
 mod cni;
 mod diagnose;
 mod join;
+mod namespace;
 mod server_status;
 
 use std::path::{Path, PathBuf};
@@ -27,6 +28,7 @@ use twinrail_director::{self as director, Consent};
 use twinrail_raft_store::store::disk::damage_behind_panic;
 
 use self::arguments::{Arguments, Command, DirectorArguments, DirectorVerb, ServerArguments, ServerVerb, program};
+use self::namespace::Visit;
 
 /// Runs the command line of this process.
 pub fn run(version: &'static str) -> ExitCode {
@@ -43,13 +45,16 @@ pub fn run(version: &'static str) -> ExitCode {
         Command::Boot(step) => exit_code(run_boot_step(step)),
         Command::ManPages { directory } => exit_code(write_man_pages(&directory)),
         Command::Director(DirectorArguments { command: Some(DirectorVerb::Init(arguments)), .. }) => {
-            exit_code(get_keys(&options, join::init_director(arguments)))
+            exit_code(get_keys(&options, join::init_director(arguments, options.skips_confirmation())))
         }
         Command::Director(DirectorArguments { command: Some(DirectorVerb::Join(arguments)), .. }) => {
-            exit_code(get_keys(&options, join::join_director(arguments)))
+            exit_code(get_keys(&options, join::join_director(arguments, options.skips_confirmation())))
         }
         Command::Director(DirectorArguments { command: Some(DirectorVerb::CreateCa { config }), .. }) => {
             exit_code(get_keys(&options, join::create_ca(config)))
+        }
+        Command::Director(DirectorArguments { command: Some(DirectorVerb::Namespace(step)), .. }) => {
+            exit_code(change_namespace(&options, step))
         }
         Command::Director(DirectorArguments { command: Some(DirectorVerb::GuardPorts { directory }), .. }) => {
             exit_code(director::guard_ports(&directory).map_err(Into::into))
@@ -164,10 +169,25 @@ fn ask_agent(command: impl Future<Output = Result<(), StatusError>>) -> ExitCode
 fn run_director(path: &Path) -> anyhow::Result<()> {
     say_damage();
     let config = config::load_director(path)?;
-    runtime()?.block_on(async {
+    let _visit = Visit::to(&config)?;
+    // Beside a server, the machine's dirty pages are written through this process, so they must not throttle it.
+    let flushes = config.namespace.as_ref().map(|_| configure_io_flusher_behavior(true));
+    runtime(Priority::Consensus)?.block_on(async {
         let _telemetry = telemetry::start(&config.telemetry, "twinrail-director", config.name.as_str())?;
+        if let Some(Err(error)) = flushes {
+            tracing::warn!(
+                %error,
+                "cannot mark this process as an I/O flusher, so it may stall when the server's memory is low; run the \
+                 director with CAP_SYS_RESOURCE"
+            );
+        }
         Ok(director::run(config).await?)
     })
+}
+
+fn change_namespace(options: &cli::Options, step: namespace::Step) -> anyhow::Result<()> {
+    anyhow::ensure!(!options.dry_run(), "`director namespace` does not support --dry-run");
+    step.run()
 }
 
 /// Runs a backup or recovery command for the local director and prints its report.
@@ -181,6 +201,7 @@ where
 {
     say_damage();
     let config = config::load_director(path)?;
+    let _visit = Visit::to(&config)?;
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let report = runtime.block_on(work(config))?;
     let to_stderr = report.to_stderr;
@@ -229,7 +250,7 @@ fn run_server(
     }
     // Set before the runtime starts, so that its threads inherit the flag.
     let flushes = configure_io_flusher_behavior(true);
-    runtime()?.block_on(async {
+    runtime(Priority::Deciding)?.block_on(async {
         let _telemetry = telemetry::start(&config.telemetry, "twinrail-server", config.name.as_str())?;
         if let Err(error) = flushes
             && config.vhba.has_block_devices()
@@ -311,8 +332,8 @@ fn raise_descriptor_limit() {
 }
 
 /// The runtime of directors and agents. Its priority is raised so that other load does not delay failover or leases.
-fn runtime() -> std::io::Result<tokio::runtime::Runtime> {
-    Priority::Deciding.take();
+fn runtime(priority: Priority) -> std::io::Result<tokio::runtime::Runtime> {
+    priority.take();
     raise_descriptor_limit();
     tokio::runtime::Builder::new_multi_thread().enable_all().build()
 }

@@ -15,6 +15,7 @@ use twinrail_common::process::version;
 
 use super::doctor;
 use super::machine::{Configs, kernel_setting, run, run_line};
+use crate::namespace::Visit;
 
 /// Not `ip xfrm state`, which prints keys, and no process list, which may have tokens.
 const SYSTEM: [(&str, &str); 12] = [
@@ -68,6 +69,11 @@ fn machine(configs: &Configs) -> Vec<Entry> {
     for path in configs.paths() {
         entries.push((path.file_name().unwrap_or("config".as_ref()).display().to_string(), settings(&path)));
         if let Ok(director) = config::load_director(&path) {
+            let visit = Visit::to(&director);
+            if visit.is_ok() && director.namespace.is_some() {
+                let network = SYSTEM.iter().filter(|(name, _)| ["addresses", "routes", "qdiscs"].contains(name));
+                entries.extend(network.map(|(name, line)| (format!("director-{name}.txt"), run_line(line))));
+            }
             entries.push(("metrics.txt".to_owned(), metrics(director.listen.metrics).map_err(|it| it.to_string())));
         }
     }

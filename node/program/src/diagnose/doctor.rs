@@ -20,6 +20,7 @@ use super::cluster::other_directors;
 use super::findings::Status::{Error, Warning};
 use super::findings::{Findings, Status};
 use super::machine::{Configs, kernel_setting, run, run_line};
+use crate::namespace::{Visit, missing_devices};
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 /// A frame of 1500 bytes in the kernel datapath's tunnel over IPv4.
@@ -126,6 +127,17 @@ fn role(findings: &mut Findings, path: &Path) {
     let problems = config::review(&text).1.into_iter().map(|it| format!("{}: {it}", path.display()));
     findings.report(Error, "configuration", &format!("{} is valid", path.display()), problems);
     if let Ok(director) = config::load_director(path) {
+        if let Some(namespace) = &director.namespace {
+            let missing = missing_devices(namespace).join(", ");
+            let problem = (!missing.is_empty()).then(|| {
+                format!("{missing} missing: `twinrail director namespace up` adds devices, or gives the cause")
+            });
+            findings.report(Error, "namespace", "the rails and ports exist", problem);
+        }
+        let _visit = match Visit::to(&director) {
+            Ok(visit) => visit,
+            Err(error) => return findings.add(Error, "namespace", error.to_string()),
+        };
         own_ports(findings, &[director.listen.api.port(), director.listen.metrics.port(), INTERNAL_PORT, COMMAND_PORT]);
         let others = other_directors(&director);
         if others.is_empty() {

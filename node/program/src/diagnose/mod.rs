@@ -18,7 +18,9 @@ use twinrail_common::config;
 use twinrail_common::process::version;
 use twinrail_raft_store::state::Vocabulary;
 
+pub(crate) use self::cluster::items;
 use self::machine::Configs;
+pub(crate) use self::machine::run_line;
 
 #[derive(Subcommand)]
 pub enum Diagnose {

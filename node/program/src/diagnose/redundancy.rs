@@ -138,6 +138,9 @@ impl Cluster {
             report("these profiles are in maintenance, so nothing recovers them", &|profile| {
                 profile["maintenance"] == true
             }),
+            report("without `--memory`, these profiles count as fitting on every shared spare", &|profile| {
+                number(&self.status["spareCoverage"]["sharedSpares"]) > 0 && profile["memoryBytes"].is_null()
+            }),
             report("these services are not monitored, as `twinrail profile show` explains", &is_unmonitored),
             report("no spare can take these profiles, as `twinrail cluster show` explains", &|profile| {
                 uncovered.iter().any(|entry| entry["profile"] == profile["name"])

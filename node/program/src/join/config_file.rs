@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use twinrail_common::config::{self, InitialDirector, Transport};
+use twinrail_common::config::{self, InitialDirector, Namespace, Transport};
 use twinrail_proto::domain::{Name, RailAddresses};
 use twinrail_security::Token;
 
@@ -80,6 +80,11 @@ pub fn transport(verbs: bool, rdma_disks: bool) -> Transport {
         (false, true) => Transport::RdmaDisks,
         (false, false) => Transport::Udp,
     }
+}
+
+pub fn namespace_section(namespace: &Namespace) -> String {
+    let keys = toml::to_string(namespace).expect("the section is plain data");
+    format!("\n# A server runs on this machine too. After a change, restart twinrail-namespace.\n[namespace]\n{keys}")
 }
 
 const SECURITY: &str = "\n# This section turns on TLS and authentication.\n[security]\n";

@@ -12,6 +12,7 @@ use twinrail_security::{Authorities, Authority, Kind, files};
 use super::config_file::missing_entries;
 use super::new_director::Joining;
 use super::redeem::{JoinError, TokenSource, cannot};
+use crate::namespace::Visit;
 
 #[derive(Args)]
 pub struct DirectorJoin {
@@ -22,11 +23,14 @@ pub struct DirectorJoin {
 }
 
 /// Sets up a new director, or only fetches the CA for a configured one. Returns the message for the operator.
-pub fn join_director(arguments: DirectorJoin) -> LocalBoxFuture<'static, Result<String, JoinError>> {
+pub fn join_director(
+    arguments: DirectorJoin,
+    is_confirmed: bool,
+) -> LocalBoxFuture<'static, Result<String, JoinError>> {
     Box::pin(async move {
         let path = &arguments.new.setup.config;
         if !path.exists() {
-            return arguments.new.run(arguments.token.read(Kind::Director)?).await;
+            return arguments.new.run(arguments.token.read(Kind::Director)?, is_confirmed).await;
         }
         if arguments.new.has_settings() {
             return Err(JoinError::Unfit(format!(
@@ -34,7 +38,7 @@ pub fn join_director(arguments: DirectorJoin) -> LocalBoxFuture<'static, Result<
                 path.display()
             )));
         }
-        let config = secure(path)?;
+        let (config, _visit) = secure(path)?;
         let (given, folder) = (arguments.token.read(Kind::Director)?, config.security_dir());
         let holder = &given.token.principal;
         if (&holder.cluster, &holder.name) != (&config.cluster, &config.name) {
@@ -88,7 +92,7 @@ fn complete_director_list(config: &DirectorConfig, members: &str) -> Result<(), 
 /// Creates the CA of a cluster that has so far run without security.
 pub fn create_ca(path: PathBuf) -> LocalBoxFuture<'static, Result<String, JoinError>> {
     Box::pin(async move {
-        let config = secure(&path)?;
+        let (config, _visit) = secure(&path)?;
         let folder = config.security_dir();
         if Authority::read(&folder)?.is_some() {
             return Err(JoinError::Unfit(format!("{} already contains a CA", folder.display())));
@@ -128,10 +132,11 @@ async fn refuse_if_member(config: &DirectorConfig, problem: &str) -> Result<(), 
     Err(JoinError::Unfit(format!("{refusal}. See \"A director has lost the CA\" in docs/how-to/recovery.md")))
 }
 
-fn secure(path: &Path) -> Result<DirectorConfig, JoinError> {
+fn secure(path: &Path) -> Result<(DirectorConfig, Visit), JoinError> {
     let config = load_director(path)?;
+    let visit = Visit::to(&config).map_err(|error| JoinError::Unfit(error.to_string()))?;
     match config.mode().has_keys() {
-        true => Ok(config),
+        true => Ok((config, visit)),
         false => Err(JoinError::Unfit(format!(
             "security is disabled in {}: add [security] first; see docs/how-to/security.md",
             path.display()

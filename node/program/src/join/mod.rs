@@ -1,6 +1,7 @@
 //! The commands that set up a machine: `director init`, `server join`, `director join` and `director create-ca`.
 
 mod address;
+mod beside;
 mod config_file;
 mod director;
 mod new_director;

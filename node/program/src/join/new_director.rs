@@ -21,9 +21,11 @@ use twinrail_proto::grpc::v1::director_service_client::DirectorServiceClient;
 use twinrail_security::{Authority, files};
 
 use super::address::{describe, own_addresses};
-use super::config_file::{Machine, transport};
+use super::beside::Beside;
+use super::config_file::{Machine, namespace_section, transport};
 use super::redeem::{Given, JoinError, cannot};
 use super::unit;
+use crate::namespace::Draft;
 
 const DATA_DIR: &str = "/var/lib/twinrail";
 const UNIT_CANNOT_WRITE: [&str; 7] = ["/boot", "/etc", "/home", "/root", "/tmp", "/usr", "/var/tmp"];
@@ -72,6 +74,8 @@ pub struct Setup {
     /// Do not enable and start the systemd unit.
     #[arg(long)]
     no_start: bool,
+    #[command(flatten)]
+    beside: Beside,
 }
 
 #[derive(Args)]
@@ -97,13 +101,13 @@ enum Role {
 }
 
 /// The cluster is bootstrapped by a temporary process, so the configuration has `join = true` from the start.
-pub fn init_director(arguments: DirectorInit) -> LocalBoxFuture<'static, Result<String, JoinError>> {
+pub fn init_director(
+    arguments: DirectorInit,
+    is_confirmed: bool,
+) -> LocalBoxFuture<'static, Result<String, JoinError>> {
     Box::pin(async move {
         let DirectorInit { cluster, name, rail_a: a, rail_b: b, rdma_disks, verbs, quorum_grace, setup } = arguments;
         let (cluster, rails) = (cluster.to_string(), RailAddresses { a, b });
-        if let Some(problem) = route_check::check(rails, &Default::default()).first() {
-            return Err(JoinError::Unfit(problem.text.replace("`[rails]`", "the command")));
-        }
         let machine = Machine {
             cluster,
             name,
@@ -112,6 +116,10 @@ pub fn init_director(arguments: DirectorInit) -> LocalBoxFuture<'static, Result<
             protects_frames: false,
             aes_gcm: false,
         };
+        let draft = setup.prepare(&machine, is_confirmed)?;
+        if let Some(problem) = route_check::check(rails, &Default::default()).first() {
+            return Err(JoinError::Unfit(problem.text.replace("`[rails]`", "the command")));
+        }
         let config = setup.check(&machine, DirectorRole::Active).await?;
         if std::os::unix::net::UnixStream::connect(API_SOCKET).is_ok() {
             return Err(JoinError::Unfit("a director is already running on this machine".to_owned()));
@@ -125,7 +133,7 @@ pub fn init_director(arguments: DirectorInit) -> LocalBoxFuture<'static, Result<
         }
         let temporary = machine.director(&config.data_dir, false, &config.directors)?;
         let warning = bootstrap(&temporary, &config.data_dir, quorum_grace).await?;
-        let next = setup.finish(&machine, &config.directors)?;
+        let next = setup.finish(&machine, &config.directors, draft)?;
         warning.inspect(|warning| eprintln!("warning: {warning}"));
         // If the unit was started, this waits until the cluster accepts commands.
         registered_store().await;
@@ -193,9 +201,14 @@ impl Joining {
             || self.role.is_some()
             || self.setup.data_dir.is_some()
             || self.setup.api.is_some()
+            || self.setup.beside.namespace().is_some()
     }
 
-    pub(super) async fn run(self, given: Given) -> Result<String, JoinError> {
+    pub(super) async fn run(self, given: Given, is_confirmed: bool) -> Result<String, JoinError> {
+        let draft = match self.rail_a.zip(self.rail_b) {
+            Some((a, b)) => self.setup.prepare(&Machine::of(&given.token, RailAddresses { a, b }), is_confirmed)?,
+            None => None,
+        };
         let machine = Machine::of(&given.token, own_addresses(&given.token, [self.rail_a, self.rail_b])?);
         if own_addresses(&given.token, [None; 2]).is_ok_and(|it| (it.b, it.a) == (machine.rails.a, machine.rails.b)) {
             return Err(JoinError::Unfit("--rail-a and --rail-b are swapped".to_owned()));
@@ -213,7 +226,7 @@ impl Joining {
             configuration by hand";
         let directors: Vec<InitialDirector> =
             serde_json::from_str(&answer.directors).map_err(|_| JoinError::Refused(older.to_owned()))?;
-        let next = self.setup.finish(&machine, &directors)?;
+        let next = self.setup.finish(&machine, &directors, draft)?;
         Ok(format!("director {} has joined cluster {}; {next}", machine.name, machine.cluster))
     }
 }
@@ -223,12 +236,19 @@ impl Setup {
         self.data_dir.as_deref().unwrap_or(DATA_DIR.as_ref())
     }
 
+    fn prepare(&self, machine: &Machine, is_confirmed: bool) -> Result<Option<Draft>, JoinError> {
+        if self.config.exists() {
+            return Err(JoinError::Unfit(format!(
+                "{} exists, so this director is already set up",
+                self.config.display()
+            )));
+        }
+        self.beside.prepare(machine, is_confirmed)
+    }
+
     /// Makes all local checks. Returns a configuration that lists only this director.
     async fn check(&self, machine: &Machine, role: DirectorRole) -> Result<DirectorConfig, JoinError> {
         let path = std::path::absolute(&self.config).map_err(cannot("find", &self.config))?;
-        if path.exists() {
-            return Err(JoinError::Unfit(format!("{} exists, so this director is already set up", path.display())));
-        }
         let RailAddresses { a: rail_a, b: rail_b } = machine.rails;
         let api = self.api.clone().or(api_address::with_port(&rail_a.to_string())).unwrap_or_default();
         let own = InitialDirector { name: machine.name.clone(), id: 1, role, rail_a, rail_b, api };
@@ -255,12 +275,23 @@ impl Setup {
         Ok(config)
     }
 
-    fn finish(&self, machine: &Machine, directors: &[InitialDirector]) -> Result<String, JoinError> {
+    fn finish(
+        &self,
+        machine: &Machine,
+        directors: &[InitialDirector],
+        draft: Option<Draft>,
+    ) -> Result<String, JoinError> {
         let path = std::path::absolute(&self.config).map_err(cannot("find", &self.config))?;
-        super::server::append(&path, &machine.director(self.data_dir(), true, directors)?)
-            .map_err(cannot("write", &path))?;
+        let mut text = machine.director(self.data_dir(), true, directors)?;
+        text.extend(self.beside.namespace().as_ref().map(namespace_section));
+        super::server::append(&path, &text).map_err(cannot("write", &path))?;
+        let (a, b) = (describe(machine.rails.a), describe(machine.rails.b));
+        if let Some(draft) = draft {
+            draft.keep();
+            unit::use_namespace(&path, !self.no_start)?;
+        }
         let started = if self.no_start { None } else { unit::enable("director", &path)? };
-        let (path, a, b) = (path.display(), describe(machine.rails.a), describe(machine.rails.b));
+        let path = path.display();
         let next = started.unwrap_or_else(|| format!("Start the director: twinrail director --config {path}"));
         Ok(format!("the configuration is {path}. Rail A is {a}, and rail B is {b}. {next}"))
     }

@@ -3,7 +3,10 @@
 use std::path::Path;
 use std::process::Command;
 
-use super::redeem::JoinError;
+use super::redeem::{JoinError, cannot};
+
+const DROP_IN_DIRECTORY: &str = "/etc/systemd/system/twinrail-director.service.d";
+const DROP_IN: &str = include_str!("../../../samples/twinrail-director-namespace.conf");
 
 /// Whether systemd has a unit that reads this configuration.
 pub fn reads(role: &str, config: &Path) -> bool {
@@ -18,6 +21,19 @@ pub fn enable(role: &str, config: &Path) -> Result<Option<String>, JoinError> {
     }
     systemctl(["enable", "--now"], role).ok_or_else(|| JoinError::Unit(format!("twinrail-{role}")))?;
     Ok(Some(format!("twinrail-{role}.service is running, and starts at boot")))
+}
+
+/// Makes the director's unit run in its network namespace.
+pub fn use_namespace(config: &Path, start: bool) -> Result<(), JoinError> {
+    if !reads("director", config) {
+        return Ok(());
+    }
+    let path = Path::new(DROP_IN_DIRECTORY).join("namespace.conf");
+    let written = std::fs::create_dir_all(DROP_IN_DIRECTORY).and_then(|()| std::fs::write(&path, DROP_IN));
+    written.map_err(cannot("write", &path))?;
+    let is_loaded = Command::new("systemctl").arg("daemon-reload").status().is_ok_and(|status| status.success());
+    let is_ready = is_loaded && (!start || systemctl(["enable", "--now"], "namespace").is_some());
+    is_ready.then_some(()).ok_or_else(|| JoinError::Unit("twinrail-namespace".to_owned()))
 }
 
 fn systemctl(arguments: [&str; 2], role: &str) -> Option<String> {
