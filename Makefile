@@ -142,7 +142,8 @@ vhba-check: release
 # MINUTES, SEED, FAULTS, ROUNDS, DIRECTORS, INVARIANTS, SCHEDULE, OLD_BINARY, REPORT: see `target/release/chaos --help`.
 chaos: release
 	@$(if $(POSTGRESQL),$(DEPS) postgresql)
-	@target/release/chaos $(if $(POSTGRESQL),--postgresql) $(if $(GRACE),--grace) $(INTERFACE:%=--interface %) \
+	@target/release/chaos $(if $(POSTGRESQL),--postgresql) $(if $(COMPACT),--compact) $(if $(GRACE),--grace) \
+		$(INTERFACE:%=--interface %) \
 		$(if $(SCHEDULE)$(ROUNDS),,--minutes $(or $(MINUTES),$(if $(SOAK),60,10))) $(if $(ROUNDS),--rounds $(ROUNDS)) \
 		$(if $(SEED),--seed $(SEED)) $(if $(FAULTS),--faults $(FAULTS)) $(if $(INVARIANTS),--invariants $(INVARIANTS)) \
 		$(if $(DIRECTORS),--directors $(DIRECTORS)) $(if $(SOAK),--soak) $(if $(USER_SPACE),--user-space) \

@@ -49,6 +49,11 @@ pub fn build(layout: Layout) -> Result<Lab> {
     for machine in machines.values() {
         ipoib_cables.extend(connect(&fabric, machine, &layout)?);
         rdma::connect(&id, &fabric, machine, &layout)?;
+    }
+    for (director, server) in layout.shared_machines() {
+        share_nics(&machines[director].namespace, &machines[server].namespace, &layout)?;
+    }
+    for machine in machines.values() {
         configure(machine, &layout)?;
         if layout.plain {
             make_plain(&fabric, machine, &layout)?;
@@ -107,9 +112,9 @@ pub fn port(machine: &str, segment: Segment) -> String {
 /// Both ends are made inside the lab's namespaces: the host never sees them.
 fn connect(fabric: &Namespace, machine: &Machine, layout: &Layout) -> Result<Vec<Cable>> {
     let (mut lines, mut ipoib_cables) = (String::new(), Vec::new());
-    for segment in layout.segments_of(machine.kind) {
+    for segment in cables(machine, layout) {
         let (port, bridge) = (port(&machine.name, segment), segment.bridge());
-        let (device, mtu, peer) = (segment.device(), layout.mtu(segment), machine.namespace.name());
+        let (device, mtu, peer) = (layout.nic(segment), layout.mtu(segment), machine.namespace.name());
         if layout.ipoib && Segment::RAILS.contains(&segment) {
             ipoib_cables.push(Cable::connect(fabric, &port, &machine.namespace, segment, mtu)?);
             continue;
@@ -121,14 +126,46 @@ fn connect(fabric: &Namespace, machine: &Machine, layout: &Layout) -> Result<Vec
     Ok(ipoib_cables)
 }
 
+fn cables<'a>(machine: &'a Machine, layout: &'a Layout) -> impl Iterator<Item = Segment> + 'a {
+    layout.segments_of(machine.kind).filter(|segment| layout.cable_owner(&machine.name, *segment) == machine.name)
+}
+
+/// As `twinrail director namespace up` does, with the lab's names.
+fn share_nics(director: &Namespace, server: &Namespace, layout: &Layout) -> Result<()> {
+    for segment in Segment::RAILS {
+        let (nic, device) = (layout.nic(segment), segment.device());
+        server.ip(&format!(
+            "link set {nic} up\n\
+             link add link {nic} name {device} netns {} type macvlan mode bridge\n\
+             link add link {nic} name {device} type macvlan mode bridge\n",
+            director.name()
+        ))?;
+    }
+    Ok(())
+}
+
+impl Lab {
+    /// Gives a machine the network of one that has just been switched on: NICs that are down and have no addresses.
+    pub fn reset_network(&self, name: &str) -> Result<()> {
+        let machine = self.machine(name)?;
+        for segment in cables(machine, &self.layout) {
+            // A cable is already gone if its NIC was in a namespace that has ended.
+            _ = self.fabric.ip(&format!("link delete {}\n", port(name, segment)));
+        }
+        shell::run(Command::new("ip").args(["netns", "delete", machine.namespace.name()]))?;
+        Namespace::create(machine.namespace.name().to_owned())?.ip("link set lo up\n")?;
+        connect(&self.fabric, machine, &self.layout).map(drop)
+    }
+}
+
 /// Only single packets leave a switch port, and the machine's NIC merges them by GRO.
 fn make_plain(fabric: &Namespace, machine: &Machine, layout: &Layout) -> Result<()> {
     let (mut switch, mut host) = (String::new(), String::new());
-    for segment in layout.segments_of(machine.kind) {
+    for segment in cables(machine, layout) {
         let port = port(&machine.name, segment);
         writeln!(switch, "ethtool -K {port} {NO_TUNNEL_OFFLOAD} tso off tx-udp-segmentation off")?;
         writeln!(switch, "tc qdisc add dev {port} root {SWITCH_QUEUE}")?;
-        writeln!(host, "ethtool -K {} {NO_TUNNEL_OFFLOAD} gro on", segment.device())?;
+        writeln!(host, "ethtool -K {} {NO_TUNNEL_OFFLOAD} gro on", layout.nic(segment))?;
     }
     fabric
         .script(&switch)

@@ -242,6 +242,10 @@ impl Lab {
     /// A machine's cable, and on a rail that is RDMA the one beside it.
     fn set_lines(&self, name: &str, segment: Segment, state: &str) -> String {
         let rdma = rdma::port(name, segment, &self.layout);
-        [port(name, segment)].into_iter().chain(rdma).map(|port| format!("link set {port} {state}\n")).collect()
+        [port(self.layout.cable_owner(name, segment), segment)]
+            .into_iter()
+            .chain(rdma)
+            .map(|port| format!("link set {port} {state}\n"))
+            .collect()
     }
 }

@@ -139,6 +139,8 @@ pub struct Layout {
     pub plain: bool,
     /// See [`Self::ipoib`].
     pub ipoib: bool,
+    /// Each director shares the NICs of the rails with the server of the same number, through macvlan devices.
+    pub compact: bool,
     /// One of this number of probes fills a frame; 0: none does.
     pub full_size_probes: u64,
     /// A TCP transfer without progress for this number of seconds counts as dead.
@@ -205,6 +207,7 @@ impl Layout {
             lan_mtu: LAN_MTU,
             plain: false,
             ipoib: false,
+            compact: false,
             full_size_probes: 0,
             tcp_timeout_s: crate::measure::tcp_stream::DEFAULT_TIMEOUT_S,
             rail_family: RailFamily::default(),
@@ -294,6 +297,31 @@ impl Layout {
     /// Where such a machine has a port in this lab.
     pub fn segments_of(&self, kind: MachineKind) -> impl Iterator<Item = Segment> {
         self.of_this_lab(kind.segments())
+    }
+
+    /// The director and the server of each machine that has both.
+    pub fn shared_machines(&self) -> impl Iterator<Item = (&str, &str)> {
+        let pairs = self.directors.iter().zip(&self.servers).filter(|_| self.compact);
+        pairs.map(|((director, _), server)| (director.as_str(), server.as_str()))
+    }
+
+    /// The director on a server's machine.
+    pub fn director_beside(&self, server: &str) -> Option<&str> {
+        self.shared_machines().find(|(_, name)| *name == server).map(|(director, _)| director)
+    }
+
+    /// The machine that has the cable by which this one reaches a segment.
+    pub fn cable_owner<'a>(&'a self, machine: &'a str, segment: Segment) -> &'a str {
+        let shared = self.shared_machines().find(|(name, _)| *name == machine && Segment::RAILS.contains(&segment));
+        shared.map_or(machine, |(_, server)| server)
+    }
+
+    /// The device at the machine's end of a cable.
+    pub fn nic(&self, segment: Segment) -> &'static str {
+        match segment {
+            Segment::Rail(rail) if self.compact => ["nicA", "nicB"][rail.index()],
+            _ => segment.device(),
+        }
     }
 
     fn of_this_lab(&self, segments: &'static [Segment]) -> impl Iterator<Item = Segment> {

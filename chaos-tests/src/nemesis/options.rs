@@ -61,6 +61,9 @@ pub struct Options {
     /// Run PostgreSQL on a protected profile, with the faults and invariants of applications.
     #[arg(long, conflicts_with_all = ["soak", "old_binary"])]
     pub postgresql: bool,
+    /// With --postgresql: three machines that each are a director and a shared spare.
+    #[arg(long, requires = "postgresql", conflicts_with = "directors")]
+    pub compact: bool,
     /// Give all profiles a quorum grace, so that traffic must continue without a majority.
     #[arg(long, conflicts_with_all = ["old_binary", "postgresql"])]
     pub grace: bool,
@@ -79,6 +82,7 @@ pub struct Plan {
     pub interface: Interface,
     pub soak: bool,
     pub postgresql: bool,
+    pub compact: bool,
     pub grace: bool,
     /// Of these the steps are drawn.
     pub faults: Vec<Fault>,
@@ -132,6 +136,7 @@ impl Options {
             directors,
             soak: self.soak,
             postgresql: self.postgresql,
+            compact: self.compact,
             grace: self.grace,
             user_space: self.user_space,
             interface: self.interface,
@@ -146,6 +151,9 @@ impl Options {
 
     fn faults(&self) -> Result<Vec<Fault>> {
         if self.faults.is_empty() || self.faults.iter().any(|it| it == "all") {
+            if self.compact {
+                return Ok(faults::compact::all());
+            }
             let all = if self.postgresql { &faults::database::ALL[..] } else { &faults::ALL };
             return Ok(all.iter().copied().filter(|it| self.check(*it).is_ok()).collect());
         }
@@ -154,10 +162,12 @@ impl Options {
 
     fn invariants(&self) -> Result<Vec<Invariant>> {
         let all: &[Invariant] = if self.postgresql { &invariants::database::ALL } else { &invariants::ALL };
+        let all: Vec<Invariant> =
+            all.iter().copied().chain(self.compact.then_some(invariants::database::WHAT_IF)).collect();
         if self.invariants.is_empty() {
-            return Ok(all.to_vec());
+            return Ok(all);
         }
-        self.invariants.iter().map(|name| invariants::named(name, all)).collect()
+        self.invariants.iter().map(|name| invariants::named(name, &all)).collect()
     }
 
     fn read(&self, path: &PathBuf) -> Result<Vec<Step>> {
@@ -169,6 +179,10 @@ impl Options {
 
     /// Refuses a fault that cannot be inflicted with these options.
     fn check(&self, fault: Fault) -> Result<Fault> {
+        let needs_compact = fault == faults::compact::MACHINE_POWER_CUT;
+        ensure!(self.compact || !needs_compact, "the fault '{}' needs --postgresql and --compact", fault.name);
+        let is_impossible = self.compact && fault == faults::database::SERVER_POWER_CUT;
+        ensure!(!is_impossible, "with --compact, a server cannot lose power alone: use 'machine-power-cut'");
         if !faults::ALL.contains(&fault) {
             ensure!(self.postgresql, "the fault '{}' needs --postgresql", fault.name);
         } else if !faults::database::ALL.contains(&fault) {
@@ -197,7 +211,13 @@ pub fn list() {
     println!("\ninvariants (--invariants):");
     invariants::ALL.iter().for_each(|it| println!("  {:<20} {}", it.name, it.means));
     println!("\nfaults with --postgresql:");
-    faults::database::ALL.iter().for_each(|it| println!("  {:<20} {}", it.name, it.means));
+    faults::database::ALL
+        .iter()
+        .chain([&faults::compact::MACHINE_POWER_CUT])
+        .for_each(|it| println!("  {:<20} {}", it.name, it.means));
     println!("\ninvariants with --postgresql:");
-    invariants::database::ALL.iter().for_each(|it| println!("  {:<20} {}", it.name, it.means));
+    invariants::database::ALL
+        .iter()
+        .chain([&invariants::database::WHAT_IF])
+        .for_each(|it| println!("  {:<20} {}", it.name, it.means));
 }

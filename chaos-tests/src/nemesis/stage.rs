@@ -222,7 +222,7 @@ pub(super) fn layout(plan: &Plan) -> Layout {
         2 => jumbo,
         _ => Layout { rail_mtu: IPOIB_MTU, ..jumbo.plain() },
     };
-    let layout = if plan.postgresql { database::layout(layout) } else { layout };
+    let layout = if plan.postgresql { database::layout(Layout { compact: plan.compact, ..layout }) } else { layout };
     let layout = if plan.user_space { layout.in_user_space() } else { layout };
     // Release 0.2 loses frames that do not fit an IPv6 rail.
     let ipv6 = plan.seed % 2 == 1 && plan.old_program.is_none();

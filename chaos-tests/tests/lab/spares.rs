@@ -27,8 +27,27 @@ fn a_spare_replaces_a_frozen_server_and_the_next_loss_is_explained() -> Result<(
         stays(cli, "site-2", "s2", "REASON_NO_SPARE")?;
         cli.run("server update s1 --spare")?;
         sites[1].wait_for_starts(lab, &["s2", "s1"])?;
+        lab.power_on("s2")?;
+        busy_servers_cover_each_other(lab, cli, &sites[1])?;
         nothing_stale_passed(lab, cli, &sites[..1])
     })
+}
+
+/// The site has been taken from s2 to s1, and another one runs on s3.
+fn busy_servers_cover_each_other(lab: &Lab, cli: &Cli, site: &Site) -> Result<()> {
+    cli.run_all(["s1", "s2", "s3"].map(|server| format!("server update {server} --shared-spare")))?;
+    let moves_home = |answer: &serde_json::Value| answer["profiles"][1]["target"] == "servers/s2";
+    cli.wait_until("cluster what-if --server s1", WITHIN, moves_home)?;
+    cli.run("server refill s2")?;
+    site.wait_for_starts(lab, &["s2", "s1", "s2"])?;
+    cli.run("server evacuate s1")?;
+    cli.run("profile create small --memory 1MiB --on-server-loss spare")?;
+    let server = cli.json("profile deploy small")?["profile"]["binding"]["server"].clone();
+    ensure!(server == "servers/s2" || server == "servers/s3", "an evacuated server was chosen: {server}");
+    let warnings = cli.remarks("profile update small --memory 900TiB")?;
+    let expected = ["would have profiles with 900 TiB", "profile small would stay down"];
+    ensure!(expected.iter().all(|text| warnings.contains(text)), "{warnings}");
+    Ok(())
 }
 
 #[test]

@@ -8,11 +8,11 @@ use anyhow::{Result, ensure};
 use crate::{ROOT, features, metadata, module, sources};
 
 /// The number of lab tests in each tier. Each counts as one cluster, which costs about ten seconds of CPU time.
-const MAX_CLUSTERS: [(Tier, usize); 3] = [(Tier::Quick, 12), (Tier::Rest, 232), (Tier::Long, 92)];
+const MAX_CLUSTERS: [(Tier, usize); 3] = [(Tier::Quick, 12), (Tier::Rest, 232), (Tier::Long, 93)];
 
 /// The crate, the type, and its number of methods. Lower a limit when methods move to a smaller type.
 const MAX_METHODS: [(&str, &str, usize); 3] =
-    [("node/director", "Cluster", 111), ("node/director", "Core", 107), ("node/agent", "Runner", 26)];
+    [("node/director", "Cluster", 110), ("node/director", "Core", 107), ("node/agent", "Runner", 26)];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Tier {

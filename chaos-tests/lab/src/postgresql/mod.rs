@@ -1,4 +1,4 @@
-//! Debian's PostgreSQL on a protected profile, with two spare servers.
+//! Debian's PostgreSQL on a protected profile, with two spare servers, or on three shared spares.
 
 mod connection;
 mod processes;
@@ -8,11 +8,12 @@ use std::net::Ipv4Addr;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::process::Command;
+use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 
 pub use self::connection::Connection;
-pub use self::processes::{DatabaseProcess, ProcessFinder};
+pub use self::processes::{DatabaseProcess, ProcessFinder, runs_code};
 use super::array::Array;
 use super::cluster::last_segment;
 use super::scenario::network_lines;
@@ -24,6 +25,9 @@ pub const SERVERS: [&str; 3] = ["s1", "s2", "s3"];
 pub const ADDRESS: Ipv4Addr = Ipv4Addr::new(10, 70, 0, 10);
 pub const PROGRAMS: &str = "/usr/lib/postgresql/15/bin";
 pub const LUN: u16 = 1;
+/// The names of the other profiles in a compact lab begin with this.
+pub const OTHERS: &str = "other-";
+const ATTACH_WITHIN: Duration = Duration::from_secs(20);
 const MEBIBYTES: u64 = 256;
 
 /// The settings keep PostgreSQL out of the host's /run and /dev/shm. Durability has its defaults.
@@ -51,7 +55,10 @@ pub fn deploy(lab: &mut Lab) -> Result<Array> {
     create.args(["-euc", CREATE_DATABASE, PROGRAMS]).arg(array.medium(TARGET, LUN));
     shell::run(create.current_dir(lab.run_dir()))?;
     cli.run_all(network_lines())?;
-    cli.run_all(SERVERS[1..].iter().map(|server| format!("server update {server} --spare")))?;
+    match lab.layout.compact {
+        true => share_servers(lab, &cli)?,
+        false => cli.run_all(SERVERS[1..].iter().map(|server| format!("server update {server} --spare")))?,
+    }
     cli.run_all([
         format!("vnic create {PROFILE}/net0 --lan prod --mac-pool macs --address {ADDRESS}/24"),
         format!("profile update {PROFILE} --mount data,vhba=hba0,lun={LUN},options=noatime --service postgresql"),
@@ -59,6 +66,25 @@ pub fn deploy(lab: &mut Lab) -> Result<Array> {
         format!("profile deploy {PROFILE} --server {} --timeout 2m", SERVERS[0]),
     ])?;
     Ok(array)
+}
+
+/// The servers have room for six of the five other profiles, so some of those find no spare. The database declares no
+/// memory, and fits everywhere.
+fn share_servers(lab: &Lab, cli: &Cli) -> Result<()> {
+    for (director, server) in lab.layout.shared_machines() {
+        cli.run(&format!("director update {director} --server {server}"))?;
+        cli.run(&format!("server update {server} --shared-spare"))?;
+    }
+    let is_ready = |cluster: &serde_json::Value| cluster["spareCoverage"]["sharedSpares"] == SERVERS.len();
+    cli.wait_until("cluster show", ATTACH_WITHIN, is_ready)?;
+    let shown = cli.wait_until("server show s1", ATTACH_WITHIN, |server| server["memoryBytes"].is_string())?;
+    let memory = shown["memoryBytes"].as_str().unwrap_or_default().parse::<u64>()? * 2 / 5;
+    for (number, priority) in ["high", "normal", "normal", "low", "low"].into_iter().enumerate() {
+        let settings = format!("--on-server-loss spare --memory {memory} --priority {priority}");
+        cli.run(&format!("profile create {OTHERS}{number} --vnic other{number},lan=prod,mac-pool=macs {settings}"))?;
+        cli.run(&format!("profile deploy {OTHERS}{number}"))?;
+    }
+    Ok(())
 }
 
 /// The server to which the profile is bound.

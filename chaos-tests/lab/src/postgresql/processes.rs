@@ -34,7 +34,7 @@ impl ProcessFinder {
         Ok(Self { servers })
     }
 
-    /// Includes stopped processes. Excludes killed ones, which may still wait for their disk but run no more code.
+    /// Includes stopped processes. Excludes killed ones: see [`runs_code`].
     pub fn find(&self) -> Result<Vec<DatabaseProcess>> {
         let entries = fs::read_dir("/proc")?.flatten();
         let pids = entries.filter_map(|entry| Pid::from_raw(entry.file_name().to_str()?.parse().ok()?));
@@ -46,13 +46,18 @@ impl ProcessFinder {
         let server = self.servers.get(&namespace("net")?)?;
         let status = fs::read_to_string(format!("/proc/{pid}/status")).ok()?;
         let field = |name| status.lines().find_map(|line| line.strip_prefix(name)).map(str::trim);
-        let pending = u64::from_str_radix(field("SigPnd:")?, 16).ok()?;
-        let is_killed = pending & (1 << (Signal::KILL.as_raw() - 1)) != 0;
-        let is_exiting = field("VmSize:").is_none();
-        if field("Name:")? != "postgres" || is_killed || is_exiting {
+        if field("Name:")? != "postgres" || !runs_code(&status) {
             return None;
         }
         let parent = fs::read_to_string(format!("/proc/{}/comm", field("PPid:")?)).unwrap_or_default();
         Some(DatabaseProcess { pid, server, instance: namespace("ipc")?, is_postmaster: parent != "postgres\n" })
     }
+}
+
+/// Reads `/proc/PID/status`. A killed process may still wait for its disk, but runs no more code.
+pub fn runs_code(status: &str) -> bool {
+    let field = |name| status.lines().find_map(|line| line.strip_prefix(name)).map(str::trim);
+    let pending = field("SigPnd:").and_then(|mask| u64::from_str_radix(mask, 16).ok());
+    let is_exiting = field("VmSize:").is_none();
+    pending.is_some_and(|mask| mask & (1 << (Signal::KILL.as_raw() - 1)) == 0) && !is_exiting
 }

@@ -24,7 +24,7 @@ use twinrail_lab::{Lab, Layout, Process, interrupt};
 use self::recorder::Recorder;
 pub use self::seen::{ANSWERS_WITHIN, Commit, DatabaseSeen, Instance, STABLE_FOR, Table};
 use super::evidence::Evidence;
-use super::faults::Struck;
+use super::faults::{Struck, compact};
 use super::quiet::Service;
 use super::schedule::{Step, pick};
 use super::workload::Workload;
@@ -62,6 +62,8 @@ impl Move {
     fn of(step: &Step) -> Self {
         let fraction = SmallRng::seed_from_u64(step.draw).random();
         match step.draw % 3 {
+            // A move would change what was predicted.
+            _ if step.fault == compact::MACHINE_POWER_CUT => Self::Never,
             0 => Self::Never,
             1 => Self::BeforeFault(LONGEST_HEAD_START.mul_f64(fraction)),
             _ => Self::IntoFault(step.hold.mul_f64(fraction)),
@@ -141,6 +143,9 @@ impl Workload for Database {
             struck.subject += &format!("; {} after {} s", self.request_move(step)?, delay.as_secs());
         }
         wait(end.saturating_duration_since(Instant::now()));
+        if let Some(prediction) = &mut struck.prediction {
+            prediction.observed = compact::placement(&self.world.cli()?)?;
+        }
         Ok(())
     }
 

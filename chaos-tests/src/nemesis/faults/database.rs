@@ -13,6 +13,7 @@ use twinrail_lab::postgresql::{self, DatabaseProcess, ProcessFinder};
 use twinrail_lab::scenario::eventually;
 use twinrail_lab::storage::TARGET;
 
+use super::compact::MACHINE_POWER_CUT;
 use super::outages::{ARRAY_FREEZE, TARGET_DELETED};
 use super::site::SITE_POWER_CUT;
 use super::{Fault, Interruption, Struck};
@@ -36,13 +37,19 @@ pub const ALL: [Fault; 11] = [
 
 /// Added to the random duration of a generated step. A spare gets 35 s after the server counts as lost.
 pub fn minimum_hold(fault: Fault) -> Duration {
-    let seconds =
-        [(SERVER_POWER_CUT, 45), (SERVER_CUT_OFF, 45), (SERVER_HANG, 95), (ARRAY_OUTAGE, 90), (QUORUM_LOSS, 90)];
+    let seconds = [
+        (SERVER_POWER_CUT, 45),
+        (MACHINE_POWER_CUT, 45),
+        (SERVER_CUT_OFF, 45),
+        (SERVER_HANG, 95),
+        (ARRAY_OUTAGE, 90),
+        (QUORUM_LOSS, 90),
+    ];
     let entry = seconds.into_iter().find(|(known, _)| *known == fault);
     entry.map_or(Duration::ZERO, |(_, seconds)| Duration::from_secs(seconds))
 }
 
-const SERVER_POWER_CUT: Fault = Fault {
+pub const SERVER_POWER_CUT: Fault = Fault {
     name: "server-power-cut",
     means: "the database's server loses power for 45 s",
     inflict: |world, _| strike_server(world, |world, server| world.lab.power_cut(server).map(drop)),
@@ -52,7 +59,11 @@ const SERVER_POWER_CUT: Fault = Fault {
 pub const SERVER_CUT_OFF: Fault = Fault {
     name: "server-cut-off",
     means: "the database's server loses both rails for 45 s, and keeps running",
-    inflict: |world, _| strike_server(world, |world, server| world.lab.cut_off(server).map(drop)),
+    inflict: |world, _| {
+        let struck = strike_server(world, |world, server| world.lab.cut_off(server).map(drop))?;
+        let away = world.lab.layout.director_beside(victim(&struck)).map(str::to_owned).into_iter().collect();
+        Ok(Struck { away, ..struck })
+    },
     heal: |world, _, struck| world.lab.reconnect(victim(struck)),
 };
 

@@ -6,6 +6,7 @@
 //! ```
 
 mod cables;
+pub mod compact;
 pub mod database;
 mod machines;
 mod operator;
@@ -59,6 +60,8 @@ pub struct Struck {
     pub interruption: Interruption,
     /// Set if the traffic must find another path while the fault lasts.
     pub detour: Option<paths::Detour>,
+    /// Set if `cluster what-if` was asked before the fault.
+    pub prediction: Option<compact::Prediction>,
 }
 
 #[derive(Clone, Copy)]
@@ -140,7 +143,7 @@ pub fn minimum_hold(fault: Fault) -> Duration {
 
 pub fn named(name: &str) -> Result<Fault> {
     let database_only = database::ALL.into_iter().filter(|fault| !ALL.contains(fault));
-    let known: Vec<Fault> = ALL.into_iter().chain(database_only).collect();
+    let known: Vec<Fault> = ALL.into_iter().chain(database_only).chain([compact::MACHINE_POWER_CUT]).collect();
     harness::find("fault", name, &known, |fault| fault.name)
 }
 
@@ -182,6 +185,7 @@ impl Struck {
             server: None,
             interruption,
             detour: None,
+            prediction: None,
         }
     }
 }

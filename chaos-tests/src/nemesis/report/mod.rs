@@ -53,6 +53,7 @@ pub fn reproduction(plan: &Plan, rounds: usize) -> String {
         (plan.user_space, " USER_SPACE=1"),
         (plan.interface == Interface::LoopDevice, " INTERFACE=loop-device"),
         (plan.postgresql, " POSTGRESQL=1"),
+        (plan.compact, " COMPACT=1"),
         (plan.grace, " GRACE=1"),
     ];
     let modes = modes.map(|it| if it.0 { it.1 } else { "" }).concat();

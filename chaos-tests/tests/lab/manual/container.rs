@@ -16,13 +16,22 @@ const PATIENCE: Duration = Duration::from_secs(60);
 /// Loop devices are not namespaced, and a container's /dev has none.
 const LOOP_NODES: &str = "c /dev/fuse 0666 - - - 10:229\nc /dev/loop-control 0600 - - - 10:237\n";
 
+/// Removes from a machine's network namespace what a reboot would.
+type Forget = fn(&Lab, &str) -> Result<()>;
+pub type Containers = BTreeMap<String, Container>;
+
 /// Boots a container for each director and server, and runs the page's blocks in them.
 pub fn run_page(lab: &Lab, page: &str) -> Result<()> {
+    run_blocks(lab, &mut boot_all(lab, Lab::boot)?, page)
+}
+
+pub fn boot_all(lab: &Lab, forget: Forget) -> Result<Containers> {
     let image = shell::run(&mut Command::new(format!("{SOURCE}/chaos-tests/scripts/debian-root")))?;
-    let mut containers = BTreeMap::new();
-    for name in lab.layout.directors_and_servers() {
-        containers.insert(name.clone(), Container::create(lab, &name, image.trim().as_ref())?);
-    }
+    let create = |name: String| Ok((name.clone(), Container::create(lab, &name, image.trim().as_ref(), forget)?));
+    lab.layout.directors_and_servers().into_iter().map(create).collect()
+}
+
+pub fn run_blocks(lab: &Lab, containers: &mut Containers, page: &str) -> Result<()> {
     for example in example::all(page)? {
         for machine in example.machines()? {
             let container = containers.get_mut(machine).context("no such machine")?;
@@ -35,15 +44,16 @@ pub fn run_page(lab: &Lab, page: &str) -> Result<()> {
     Ok(())
 }
 
-struct Container {
+pub struct Container {
     name: String,
     root: PathBuf,
     nspawn: Process,
+    forget: Forget,
 }
 
 impl Container {
     /// Commands run in `/share`, which is the directory `share` of the lab in all containers.
-    pub fn create(lab: &Lab, name: &str, image: &Path) -> Result<Self> {
+    fn create(lab: &Lab, name: &str, image: &Path, forget: Forget) -> Result<Self> {
         let root = lab.run_dir().join(name).join("root");
         std::fs::create_dir_all(&root)?;
         shell::run(Command::new("tar").arg("-xf").arg(image).arg("-C").arg(&root))?;
@@ -51,13 +61,13 @@ impl Container {
         std::fs::write(root.join("etc/tmpfiles.d/loop.conf"), loops + LOOP_NODES)?;
         // The janitor finds a server's loop devices by this file.
         std::os::unix::fs::symlink("root/var/lib/twinrail-server/machine-id", root.with_file_name("machine-id"))?;
-        Self::boot(lab, name.to_owned(), root)
+        Self::boot(lab, name.to_owned(), root, forget)
     }
 
-    fn boot(lab: &Lab, name: String, root: PathBuf) -> Result<Self> {
+    fn boot(lab: &Lab, name: String, root: PathBuf, forget: Forget) -> Result<Self> {
         let mut command = Command::new(concat!(env!("CARGO_MANIFEST_DIR"), "/scripts/container"));
         command.arg(lab.namespace(&name)?.name()).arg(&root).arg(lab.run_dir().join("share"));
-        let container = Self { nspawn: Process::spawn(&name, command, lab.run_dir())?, name, root };
+        let container = Self { nspawn: Process::spawn(&name, command, lab.run_dir())?, name, root, forget };
         wait_until(PATIENCE, "a container to boot", || {
             Ok(container.run("systemctl is-active multi-user.target").is_ok())
         })?;
@@ -67,8 +77,20 @@ impl Container {
     /// An orderly shutdown, the removal of what the kernel would forget, and a boot.
     pub fn reboot(&mut self, lab: &Lab) -> Result<()> {
         self.power_off()?;
-        lab.boot(&self.name)?;
-        *self = Self::boot(lab, self.name.clone(), self.root.clone())?;
+        self.power_on(lab)
+    }
+
+    /// The cables fail first, so that the machine sends nothing more.
+    pub fn cut_power(&mut self, lab: &Lab) -> Result<()> {
+        let init = self.init()?;
+        lab.cut_off(&self.name)?;
+        shell::run(Command::new("kill").args(["-KILL", &init]))?;
+        self.nspawn.wait(PATIENCE).map(drop)
+    }
+
+    pub fn power_on(&mut self, lab: &Lab) -> Result<()> {
+        (self.forget)(lab, &self.name)?;
+        *self = Self::boot(lab, self.name.clone(), self.root.clone(), self.forget)?;
         Ok(())
     }
 
@@ -78,28 +100,20 @@ impl Container {
         self.nspawn.wait(PATIENCE).map(drop)
     }
 
-    pub fn run(&self, script: &str) -> Result<String> {
+    /// The process ID of the container's systemd.
+    pub fn init(&self) -> Result<String> {
         let child = |pid: &str| shell::run(Command::new("pgrep").args(["--newest", "--parent", pid.trim()]));
-        let init = child(&child(&self.nspawn.pid().to_string())?)?;
+        let init = child(&child(&self.nspawn.pid().to_string())?)?.trim().to_owned();
         // Until then, the process may still have the host's root directory.
-        anyhow::ensure!(
-            std::fs::read_to_string(format!("/proc/{}/comm", init.trim()))? == "systemd\n",
-            "still booting"
-        );
+        anyhow::ensure!(std::fs::read_to_string(format!("/proc/{init}/comm"))? == "systemd\n", "still booting");
+        Ok(init)
+    }
+
+    pub fn run(&self, script: &str) -> Result<String> {
+        let init = self.init()?;
         let mut command = Command::new("timeout");
         command.env_clear().env("PATH", "/usr/sbin:/usr/bin:/sbin:/bin").env("DEBIAN_FRONTEND", "noninteractive");
-        command.args([
-            "180",
-            "nsenter",
-            "--mount",
-            "--net",
-            "--pid",
-            "--uts",
-            "--ipc",
-            "--root",
-            "--target",
-            init.trim(),
-        ]);
+        command.args(["180", "nsenter", "--mount", "--net", "--pid", "--uts", "--ipc", "--root", "--target", &init]);
         command.args(["bash", "-euxo", "pipefail", "-c", &format!("cd /share; N={}\n{script}", &self.name[1..])]);
         shell::run(&mut command).with_context(|| format!("on {}", self.name))
     }

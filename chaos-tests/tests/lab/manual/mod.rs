@@ -4,6 +4,7 @@ mod container;
 pub mod example;
 mod packages;
 mod postgresql;
+mod three_machines;
 
 use std::path::Path;
 use std::process::Command;

@@ -6,7 +6,9 @@ mod one_instance;
 mod spare_takes_over;
 #[cfg(test)]
 mod tests;
+mod what_if;
 
+pub use self::what_if::INVARIANT as WHAT_IF;
 use super::{Invariant, honest_status};
 
 pub const ALL: [Invariant; 5] = [

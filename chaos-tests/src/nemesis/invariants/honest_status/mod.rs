@@ -16,6 +16,7 @@ mod tests;
 use std::collections::BTreeSet;
 
 use twinrail_lab::measure::clock::{Nanos, SECOND};
+use twinrail_lab::postgresql::OTHERS;
 use twinrail_lab::storage::{PROFILE, VHBA};
 use twinrail_proto::grpc::v1::{ClusterProblem, Reason, Severity};
 
@@ -155,6 +156,10 @@ fn left_behind(quiet: &[&Listing]) -> Vec<Violation> {
 fn must_clear(problem: &ClusterProblem) -> bool {
     let is_fault = match problem.severity() {
         Severity::Critical => true,
+        // In a compact lab, there is too little room for these profiles on purpose.
+        Severity::Warning if problem.reason() == Reason::NoSpare => {
+            !problem.profiles.iter().all(|name| name.contains(OTHERS))
+        }
         Severity::Warning => !RECORDS.contains(&problem.reason()),
         Severity::Info | Severity::Unspecified => false,
     };
