@@ -26,7 +26,9 @@ fn deaf_endpoint() -> String {
 #[test]
 fn a_wrong_command_line_is_refused_before_anything_is_sent() {
     for arguments in [
-        &["profile", "deploy", "web-1"][..],
+        &["profile", "move", "web-1"][..],
+        &["cluster", "what-if"],
+        &["profile", "update", "web-1", "--memory", "12GB"],
         &["lan", "create", "prod", "--uplink", "lan0"],
         &["pool", "create", "macs", "--mac-range", "02:00:5e:00:00:00"],
         &["template", "create", "web", "--vnic", "eth0,lan=prod,vlna=10"],
