@@ -105,12 +105,12 @@ impl Params {
     /// Every fifth world has two spare servers, and every tenth has shared ones. Their profiles ask for a spare.
     pub fn with_spare_servers(self, seed: u64) -> Self {
         let spare_servers = if seed % 5 == 2 { 2 } else { 0 };
-        Self { servers: self.servers + spare_servers, spare_servers, compact: matches!(seed % 20, 9 | 14), ..self }
+        Self { servers: self.servers + spare_servers, spare_servers, compact: matches!(seed % 20, 8 | 19), ..self }
     }
 
     /// These seeds include every mix of datapaths, and worlds with spare servers.
     pub fn with_services(self, seed: u64) -> Self {
-        Self { services: matches!(seed % 10, 2 | 6 | 9), steady_services: seed % 20 == 12 || seed % 40 == 9, ..self }
+        Self { services: matches!(seed % 10, 2 | 6 | 9), steady_services: seed % 20 == 12 || seed % 40 == 19, ..self }
     }
 
     /// These seeds include every mix of datapaths, and worlds with spare servers.
