@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
-use anyhow::{Result, ensure};
+use anyhow::{Context, Result, ensure};
 use serde_json::Value;
 use twinrail_lab::cluster::ELECTS_WITHIN;
 use twinrail_lab::peer::nbd;
@@ -19,6 +19,9 @@ const PATIENCE: Duration = Duration::from_secs(20);
 const PENDING: &str = "exit status: 3";
 
 /// The file system on LUN 1, mounted in the mount namespace of a process on the server.
+///
+/// Only child processes open its files. A process that another test starts has a copy of this program's descriptors until
+/// it calls `exec`, and would keep the mount busy.
 struct Mount {
     owner: Process,
     path: PathBuf,
@@ -44,12 +47,19 @@ impl Mount {
 
     /// Writes and closes a file, and leaves its data in the page cache.
     fn write(&self, name: &str) -> Result<()> {
-        Ok(std::fs::write(self.file(name), content(name))?)
+        shell::run(Command::new("cp").arg(self.original(name)?).arg(self.file(name))).map(drop)
     }
 
     fn check(&self, name: &str) -> Result<()> {
-        ensure!(std::fs::read(self.file(name)).is_ok_and(|it| it == content(name)), "the file {name} was lost");
-        Ok(())
+        let compared = shell::run(Command::new("cmp").arg(self.original(name)?).arg(self.file(name)));
+        compared.map(drop).with_context(|| format!("the file {name} was lost"))
+    }
+
+    /// Creates the file's content outside the mount.
+    fn original(&self, name: &str) -> Result<PathBuf> {
+        let path = self.path.with_extension("original");
+        std::fs::write(&path, content(name))?;
+        Ok(path)
     }
 
     fn unmount(self) -> Result<()> {
