@@ -10,7 +10,7 @@ use super::{Description, IpError, Name, Prefix};
 /// Most rules of one access list: a director may compare each frame with all of them.
 pub const MAX_RULES: usize = 64;
 
-const PROTOCOLS: [(&str, u8); 5] = [("icmp", 1), ("tcp", 6), ("udp", 17), ("sctp", 132), ("icmpv6", 58)];
+const PROTOCOLS: [(&str, u8); 6] = [("icmp", 1), ("tcp", 6), ("udp", 17), ("sctp", 132), ("icmpv4", 1), ("icmpv6", 58)];
 const SYNTAX: &str = "a rule is `allow|deny in|out [PROTOCOL] [from|to PREFIX] [port N-M] [source-port N-M] \
      [established]`, such as `allow in tcp from 10.0.0.0/8 port 443`";
 
@@ -67,6 +67,8 @@ pub enum AccessRuleError {
     PortWithoutProtocol,
     #[error("`established` needs the protocol tcp")]
     EstablishedWithoutTcp,
+    #[error("the protocol and the prefix have different IP versions; `icmp` matches both")]
+    IpVersion,
     #[error(transparent)]
     Prefix(#[from] IpError),
 }
@@ -80,6 +82,17 @@ impl AccessRule {
 
     pub fn has_ports(&self) -> bool {
         self.port.is_some() || self.source_port.is_some()
+    }
+
+    /// Expresses ICMP of one IP version as `icmp` with a prefix of that version, which every release understands.
+    fn limit_icmp_to_its_version(&mut self) -> Result<(), AccessRuleError> {
+        let all: Prefix = match self.protocol {
+            Some(Self::ICMP) => "0.0.0.0/0".parse()?,
+            Some(Self::ICMPV6) => "::/0".parse()?,
+            _ => return Ok(()),
+        };
+        self.protocol = Some(Self::ICMP);
+        if all.contains(*self.remote.get_or_insert(all)) { Ok(()) } else { Err(AccessRuleError::IpVersion) }
     }
 
     /// Reads the condition that begins with `word`. Each may appear once.
@@ -109,8 +122,7 @@ impl AccessRule {
 
 fn protocol(word: &str) -> Option<u8> {
     let named = PROTOCOLS.iter().find(|(name, _)| *name == word).map(|(_, number)| *number);
-    let number = named.or_else(|| word.parse().ok())?;
-    Some(if number == AccessRule::ICMPV6 { AccessRule::ICMP } else { number })
+    named.or_else(|| word.parse().ok())
 }
 
 fn unexpected(word: &str) -> AccessRuleError {
@@ -137,6 +149,9 @@ impl FromStr for AccessRule {
             Self { allows, direction, protocol: None, remote: None, port: None, source_port: None, established: false };
         while let Some(word) = words.next() {
             rule.read_condition(word, &mut words)?;
+        }
+        if lower.split_whitespace().all(|word| word != "icmp") {
+            rule.limit_icmp_to_its_version()?;
         }
         if rule.has_ports() && !matches!(rule.protocol, Some(Self::TCP | Self::UDP | Self::SCTP)) {
             return Err(AccessRuleError::PortWithoutProtocol);
@@ -229,7 +244,11 @@ mod tests {
             (" Allow  IN port 443 from 10.0.0.0/8 TCP\r", "allow in tcp from 10.0.0.0/8 port 443"),
             ("allow out any to any", "allow out"),
             ("deny out 17 to 2001:DB8::53 source-port 1-1023", "deny out udp to 2001:db8::53/128 source-port 1-1023"),
-            ("allow in icmpv6", "allow in icmp"),
+            ("allow in icmp", "allow in icmp"),
+            ("deny in icmpv6", "deny in icmp from ::/0"),
+            ("deny out 58 to any", "deny out icmp to ::/0"),
+            ("deny in from fe80::/10 ICMPv6", "deny in icmp from fe80::/10"),
+            ("deny in 1", "deny in icmp from 0.0.0.0/0"),
             ("allow in 47", "allow in 47"),
             ("allow in tcp established", "allow in tcp established"),
         ] {
@@ -251,6 +270,7 @@ mod tests {
             ("allow in tcp port 90-80", "not a port or a range"),
             ("allow in port 80", "needs the protocol tcp, udp or sctp"),
             ("allow in udp established", "needs the protocol tcp"),
+            ("deny in icmpv6 from 10.0.0.0/8", "different IP versions"),
             ("allow in to 10.0.0.0/8", "use `from` with `in`"),
             ("allow in from 10.0.0.1/8", "use 10.0.0.0/8"),
         ] {
