@@ -57,8 +57,8 @@ impl<'a> Fleet<'a> {
         let available = self.spares.dedicated.iter().filter(|it| it.offer.is_some() && it.occupants.is_empty());
         let shared = self.spares.shared.iter().filter(|host| host.offer.is_some() && !host.server.evacuated);
         Some(Coverage {
-            available_spares: available.count(),
-            shared_spares: shared.count(),
+            available_spares: available.filter(|host| !host.server.maintenance).count(),
+            shared_spares: shared.filter(|host| !host.server.maintenance).count(),
             protected_profiles,
             losses_covered: if is_covered { self.losses_covered(&groups).max(1) } else { 0 },
             uncovered,

@@ -78,6 +78,8 @@ pub(super) enum Misfit<'a> {
     Memory(u64, u64),
     #[error("is evacuated until you run `twinrail server refill {0}`")]
     Evacuated(&'a Name),
+    #[error("is in maintenance")]
+    Maintenance,
     #[error("is diskless, so it cannot be a shared spare")]
     DisklessShared,
     #[error(
@@ -199,6 +201,9 @@ impl<'a> Host<'a> {
 
     /// The conditions for any server that the cluster chooses, and not an operator.
     fn check_as_choice(&self, profile: &'a Profile) -> Result<(), Misfit<'a>> {
+        if self.server.maintenance {
+            return Err(Misfit::Maintenance);
+        }
         if let Some((key, value)) = self.missing_label(profile) {
             return Err(Misfit::Label(key, value));
         }

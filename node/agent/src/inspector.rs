@@ -1,4 +1,4 @@
-//! Answers to the directors' inspections: whether disks are in use, and whether device names are free.
+//! Answers to the directors' inspections: whether disks are in use, whether device names are free, and logs.
 //!
 //! The agent inspects disks itself, from the paths in the device daemon's report. That works with a daemon of any release,
 //! and with one that hangs.
@@ -57,7 +57,11 @@ impl Inspector {
 
     /// `has`: the adapters that are assigned to this server.
     pub async fn inspect(&self, inspection: Inspection, has: &[HeldAdapter]) -> InspectionResult {
-        let Inspection { number, disks, flush, force, device_names, service, uid, before_stop, taps } = inspection;
+        let Inspection { number, disks, flush, force, device_names, service, uid, before_stop, taps, log } = inspection;
+        if let Some(query) = log {
+            let log = Some(self.applications.logbooks.read(query).await);
+            return InspectionResult { number, log, ..InspectionResult::default() };
+        }
         let mut findings = taken_names(device_names, has);
         let open = taps.into_iter().filter(|(_, tap)| port_state(tap) == Some(UplinkState::Up));
         let advice = "shut it down, move it with --live, or abort its migration";
@@ -87,7 +91,7 @@ impl Inspector {
             findings.extend(join_all(flushes).await.into_iter().flatten());
         }
         let applications = device_report_of(&self.said.borrow()).map(|it| it.applications.clone()).unwrap_or_default();
-        InspectionResult { number, findings, applications }
+        InspectionResult { number, findings, applications, log: None }
     }
 
     /// The LUNs in question, and the vHBAs of which nothing is known.

@@ -13,7 +13,7 @@ Exit status:
   3  The change is committed but has not taken effect, or the server is not ready in time
 
 Examples:
-  twinrail cluster show
+  twinrail status
   twinrail profile create web-1 --vnic eth0,lan=prod,mac-pool=macs
   twinrail profile deploy web-1 --server s1
   twinrail profile list --endpoint https://d1.example,https://d2.example --output json";
@@ -36,6 +36,7 @@ const EXAMPLES: &[(&str, &str)] = &[
     ("server update", "s1 --forget-machine"),
     ("server update", "s3 --label rack=r1"),
     ("server update", "s2 --shared-spare"),
+    ("server update", "s1 --maintenance"),
     ("server evacuate", "s1 --dry-run"),
     ("server evacuate", "s1 --to s4"),
     ("server refill", "s1"),
@@ -67,6 +68,10 @@ const EXAMPLES: &[(&str, &str)] = &[
     ("qos create", "db --min 2Gbps --max 5Gbps"),
     ("access-list create", "web --rule 'allow in tcp port 443' --rule 'allow out tcp established'"),
     ("access-list update", "web --rule 'allow in tcp from 10.0.0.0/8' --rule 'allow out'"),
+    ("access-list update", "web --add-rule 'allow in tcp port 80'"),
+    ("find", "0254.5700.002a"),
+    ("find", "naa.5001438000000001"),
+    ("profile logs", "db-1 --follow"),
     ("qos update", "db --max 0"),
     ("qos enforce", "--dry-run"),
     ("template create", "web --vnic eth0,lan=prod,mac-pool=macs,vlan=10"),

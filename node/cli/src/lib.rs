@@ -61,6 +61,14 @@ use session::Session;
 /// The client-only commands. `director` and `server` also run daemons, so the binary defines them.
 #[derive(Subcommand, Debug)]
 pub enum Client {
+    /// Summarise the cluster's health: its machines, profiles, open tasks and problems.
+    ///
+    /// This works without a quorum. The exit status is 0 whenever a director has answered.
+    Status,
+    /// Find the resources that have a MAC address, WWN, iSCSI initiator name or IP address.
+    ///
+    /// The exit status is 1 if there is none. Twinrail does not know addresses that come from DHCP or are set by hand.
+    Find(commands::Find),
     /// Manage LANs: external Ethernet networks and the directors' uplinks to them.
     #[command(subcommand)]
     Lan(Verb<v1::Lan>),
@@ -178,6 +186,8 @@ async fn dispatch(session: &Session, request: Request) -> Result<(), Failure> {
     match request {
         Request::Director(command) => command.run(session).await,
         Request::Server(command) => command.run(session).await,
+        Request::Client(Client::Status) => commands::status::run(session).await,
+        Request::Client(Client::Find(command)) => command.run(session).await,
         Request::Client(Client::Lan(command)) => command.run(session).await,
         Request::Client(Client::San(command)) => command.run(session).await,
         Request::Client(Client::Pool(command)) => command.run(session).await,

@@ -111,6 +111,7 @@ impl Bench {
             max_adapters: 8,
             shared_spare: false,
             evacuated: false,
+            maintenance: false,
             forgotten_machines,
             renamed_from,
             key: None,

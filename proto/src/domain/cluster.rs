@@ -129,6 +129,9 @@ pub struct Server {
     /// From an evacuation until a refill, or until an operator puts a profile on it. A shared spare then takes nothing.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub evacuated: bool,
+    /// Its own problems are expected, and the cluster does not choose it for a profile.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub maintenance: bool,
 }
 
 impl Server {

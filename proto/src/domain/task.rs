@@ -55,7 +55,11 @@ impl Task {
 
     /// Whether the task is unfinished, or has failed and is not dismissed.
     pub fn is_open(&self) -> bool {
-        self.end.is_none() || self.failure().is_some() && !self.dismissed
+        self.end.is_none() || self.is_open_failure()
+    }
+
+    pub fn is_open_failure(&self) -> bool {
+        self.failure().is_some() && !self.dismissed
     }
 }
 

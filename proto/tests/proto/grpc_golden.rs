@@ -121,6 +121,7 @@ fn server() {
         max_adapters: 64,
         shared_spare: false,
         evacuated: false,
+        maintenance: false,
         forgotten_machines: Vec::new(),
         key: None,
         renamed_from: None,

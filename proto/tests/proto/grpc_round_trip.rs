@@ -68,6 +68,7 @@ fn server() -> impl Strategy<Value = Server> {
             max_adapters,
             shared_spare: !spare && max_adapters % 2 == 0,
             evacuated: false,
+            maintenance: max_adapters % 3 == 0,
             forgotten_machines: Vec::new(),
             key: None,
             renamed_from: None,

@@ -12,7 +12,7 @@ use super::limits::{MAX_REVOKED_KEYS, MAX_SPENT_TOKENS};
 use super::outcome::{Applied, Audience, Outcome};
 use super::record::{ClusterTiming, Versioned};
 use super::stored_resource::{StoredResource, for_each_kind};
-use super::{Command, Former, Operation, Rejection, State, operations};
+use super::{Command, Former, Operation, Rejection, State, audit, operations};
 
 impl State {
     /// Applies one command, the log entry of this revision. A rejection changes nothing.
@@ -28,8 +28,13 @@ impl State {
         if let Some(applied) = self.answered_before(command)? {
             return Ok(applied);
         }
-        let changes = self.plan(audience, revision, command)?;
-        Ok(self.commit(command, changes))
+        let described_for = if audit::names_fields(command) { Audience::People } else { audience };
+        let changes = self.plan(described_for, revision, command)?;
+        let mut applied = self.commit(command, changes);
+        if described_for != audience {
+            applied.effects.clear();
+        }
+        Ok(applied)
     }
 
     /// Returns what [`Self::apply`] would return now, without changing the state.

@@ -8,10 +8,10 @@
 use twinrail_proto::domain::{AdapterKind, AdminState, Name, ResourceKey, ResourceKind, UnixMillis};
 
 use super::draft::{Changes, adapter_path};
-use super::limits::{MAX_AUDIT_ENTRIES, MAX_AUDIT_TEXT, MAX_AUDITED_REFUSALS};
-use super::outcome::{Change, Event};
+use super::limits::{MAX_AUDIT_ENTRIES, MAX_AUDIT_TEXT, MAX_AUDITED_FIELDS, MAX_AUDITED_REFUSALS};
+use super::outcome::{Change, Effect, Event};
 use super::record::AuditEntry;
-use super::{CaChange, Command, MoveStep, Operation, ServiceAction, State, TaskChange};
+use super::{CaChange, Command, MoveStep, Operation, ServiceAction, State, TaskChange, rules};
 
 /// What is corrected.
 const TIME: &str = "the time";
@@ -57,6 +57,11 @@ impl State {
             at: changes.at,
             actor: cut(&command.actor),
             summary: format!("{verb} {resource}{detail}"),
+            changed_fields: if names_fields(command) {
+                changed_fields(&resource, &changes.effects)
+            } else {
+                Vec::new()
+            },
             resource,
             outcome: if refused { REFUSED.to_owned() } else { count(&changes.events) },
         });
@@ -69,6 +74,29 @@ impl State {
         let recent = self.record.audit.iter().rev().take_while(|it| now < it.at.saturating_add(DAY));
         recent.filter(|it| it.is_refusal()).count() >= MAX_AUDITED_REFUSALS
     }
+}
+
+/// Whether the command's entry names fields, so that every director must work out the command's effects.
+pub(super) fn names_fields(command: &Command) -> bool {
+    command.rules >= rules::AUDITED_FIELDS && describe(&command.operation).0 == "update"
+}
+
+/// The fields of the resource itself, and those of its adapters, such as `vnics/eth0.mtu`.
+fn changed_fields(resource: &str, effects: &[Effect]) -> Vec<String> {
+    let name = |effect: &Effect| match effect.resource.strip_prefix(resource)? {
+        "" => effect.field.clone(),
+        part if effect.change == Change::Updated => {
+            Some(format!("{}.{}", part.strip_prefix('/')?, effect.field.as_ref()?))
+        }
+        part => Some(part.strip_prefix('/')?.to_owned()),
+    };
+    let mut fields: Vec<String> = effects.iter().filter_map(name).collect();
+    fields.dedup();
+    if fields.len() > MAX_AUDITED_FIELDS {
+        let omitted = fields.split_off(MAX_AUDITED_FIELDS).len();
+        fields.push(format!("and {omitted} more"));
+    }
+    fields
 }
 
 pub(super) fn cut(text: &str) -> String {
@@ -217,7 +245,9 @@ fn describe_task_change(change: &TaskChange) -> (&'static str, String, String) {
         }
         TaskChange::CancelUpgrade => ("cancel the upgrade of", "cluster".to_owned(), String::new()),
         TaskChange::Dismiss(task) => ("dismiss", format!("tasks/t-{task}"), String::new()),
-        TaskChange::AdvanceUpgrade { .. } | TaskChange::Finish(_) => ("update", "tasks".to_owned(), String::new()),
+        TaskChange::AdvanceUpgrade { .. } | TaskChange::Finish(_) | TaskChange::GoalsReached(_) => {
+            ("update", "tasks".to_owned(), String::new())
+        }
     }
 }
 

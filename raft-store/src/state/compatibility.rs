@@ -59,7 +59,7 @@ impl Vocabulary {
     pub const RELEASE_0_4: Self = Self(14);
     /// The volumes of mounts, updates that keep a QoS policy's description, fallbacks among successors, dependencies
     /// between profiles, raw disks, the return of an application that a move did not help, shared spares, declared
-    /// memory and priorities, and directors beside servers.
+    /// memory and priorities, directors beside servers, the maintenance of servers, and tasks that succeed late.
     pub const RELEASE_0_5: Self = Self(15);
     pub const NEWEST: Self = Self::RELEASE_0_5;
 
@@ -100,6 +100,8 @@ pub mod rules {
     pub const FORMER_GRACE_BY_PROFILE: u8 = REPLACED_MACHINES;
     /// A binding records the servers from which automatic moves and evacuations have taken the profile.
     pub const DISPLACEMENTS: u8 = REPLACED_MACHINES;
+    /// The audit entry of an update names the fields that changed.
+    pub const AUDITED_FIELDS: u8 = REPLACED_MACHINES;
     pub const NEWEST: u8 = super::RULES[0].1;
 }
 

@@ -89,3 +89,6 @@ pub const SERVER_LOST_AFTER_MS: std::ops::RangeInclusive<u64> = 2_000..=3_600_00
 
 /// The longest name in a claim on a disk: a SCSI designator of 255 bytes in hexadecimal, and a file system's UUID.
 pub const MAX_DISK_NAME: usize = 640;
+
+/// The changed fields that an audit entry names. The others are only counted.
+pub const MAX_AUDITED_FIELDS: usize = 16;

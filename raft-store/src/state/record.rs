@@ -208,4 +208,7 @@ pub struct AuditEntry {
     pub resource: String,
     /// For example `1 created, 3 updated`.
     pub outcome: String,
+    /// The fields that an update changed, for example `mtu`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub changed_fields: Vec<String>,
 }

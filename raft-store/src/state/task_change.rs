@@ -28,11 +28,13 @@ pub enum TaskChange {
     /// Ends tasks, each with the cause of its failure if it has failed. A task that has already ended is unchanged.
     Finish(Vec<(Revision, Option<MoveProblem>)>),
     Dismiss(Revision),
+    /// These tasks had failed, and have now succeeded. A task that has been dismissed is unchanged.
+    GoalsReached(Vec<Revision>),
 }
 
 impl TaskChange {
     /// Whether an operator makes this change, and not the leader.
     pub(super) fn is_requested(&self) -> bool {
-        !matches!(self, Self::AdvanceUpgrade { .. } | Self::Finish(_))
+        !matches!(self, Self::AdvanceUpgrade { .. } | Self::Finish(_) | Self::GoalsReached(_))
     }
 }

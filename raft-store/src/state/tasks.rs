@@ -163,6 +163,13 @@ impl State {
                     self.end_task(*id, cause.clone().map_or(TaskResult::Succeeded, TaskResult::Failed));
                 }
             }
+            TaskChange::GoalsReached(tasks) => {
+                for id in tasks {
+                    if let Some(task) = self.record.tasks.get_mut(id).filter(|task| task.is_open_failure()) {
+                        task.end = Some(TaskEnd { at: self.record.last_at, result: TaskResult::Succeeded });
+                    }
+                }
+            }
             TaskChange::Dismiss(dismissed) => {
                 let tasks = self.record.tasks.iter_mut();
                 for (_, task) in tasks.filter(|(id, task)| *id == dismissed || task.parent == Some(*dismissed)) {

@@ -1,3 +1,5 @@
+use std::collections::BTreeSet;
+
 use twinrail_proto::domain::Rail;
 
 use super::prepared::Requested;
@@ -39,6 +41,8 @@ pub struct Path {
     pub requested: Requested,
     /// Why the data use TCP instead of RDMA. Empty if they use what is configured.
     pub rdma_failure: String,
+    /// The LUNs that have failed a read or a write, and have not completed one of that kind since.
+    pub failing_luns: BTreeSet<u16>,
 }
 
 /// What a vHBA has carried since it began.

@@ -49,6 +49,7 @@ impl Cluster {
             rail_mbps: None,
             shared_spare: called.starts_with('y'),
             evacuated: options.contains(&"evacuated"),
+            maintenance: options.contains(&"maintenance"),
             description: Default::default(),
         };
         let offer = self.agents.entry(name(called)).or_default();

@@ -29,6 +29,8 @@ fn the_profiles_of_a_lost_server_share_the_room_that_exists() {
         ),
         ("y1 gib=8, a s1, b y1 gib=9", "a y1"),
         ("y1 evacuated, a s1", "a: y1 is evacuated until you run `twinrail server refill y1`"),
+        ("x1 maintenance, y1, a s1", "a y1"),
+        ("y1 maintenance, a s1", "a: y1 is in maintenance"),
         ("x1 evacuated, a s1", "a x1"),
         ("y1 off, a s1", "a: y1 is offline, or its agent is not attached"),
         ("y1 diskless=os, a s1", "a: y1 is diskless, so it cannot be a shared spare"),

@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 
 use rustix::fs::{MemfdFlags, OFlags, fcntl_setfl, memfd_create};
 use twinrail_common::telemetry::log_throttle::LogThrottle;
+use twinrail_proto::domain::Name;
 
 /// A longer file is cut down to its last [`KEPT_BYTES`].
 const MAX_BYTES: u64 = 1 << 20;
@@ -18,6 +19,11 @@ const TRIM_EVERY: Duration = Duration::from_millis(250);
 /// The interval after a file has exceeded the limit several times over. It doubles again with each quiet round.
 const TRIM_FLOOD_EVERY: Duration = Duration::from_millis(2);
 const FLOOD_BYTES: u64 = 4 * MAX_BYTES;
+
+/// The file for the output of a script's `start` or `stop`.
+pub fn path(directory: &Path, profile: &Name, verb: &str) -> PathBuf {
+    directory.join(format!("{profile}.{verb}.log"))
+}
 
 /// Opens an empty log. It is the same file as before, because a daemon that still writes to an unlinked file could not
 /// be limited.

@@ -22,8 +22,10 @@ mod command;
 mod contents;
 mod continuity;
 mod dependencies;
+mod diagnosis;
 mod http_get;
 mod kernel_log;
+mod logbook;
 mod logs;
 mod monitor;
 mod mount_point;
@@ -38,6 +40,7 @@ mod root_disk;
 mod service;
 mod setup;
 pub mod shutdown;
+mod space;
 mod survey;
 mod systemctl;
 mod units;
@@ -112,6 +115,7 @@ pub struct Shared {
     /// By profile: see [`volumes::kept_luns`].
     awaited_disks: Mutex<BTreeMap<Name, Vec<MountSource>>>,
     pub permits: Permits,
+    pub logbooks: logbook::Logbooks,
     /// The driver of the watchdog. Empty if there is none.
     pub watchdog: Mutex<String>,
     shutdown: watch::Sender<Shutdown>,
@@ -130,6 +134,7 @@ impl Applications {
             system: config.diskless.then(|| System::new(&config.state_dir)),
             defined: config.applications.clone(),
             surveyed: Mutex::default(),
+            logbooks: Default::default(),
             mount_dir: config.mount_dir.clone(),
             permits: Permits::load(&records, &inherited, clock::now()),
             records,

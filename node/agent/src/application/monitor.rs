@@ -8,6 +8,7 @@ use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, SystemTime};
 
+use parking_lot::Mutex;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
@@ -17,6 +18,7 @@ use twinrail_failover::application::Health;
 use twinrail_proto::grpc::v1::{Problem, Reason};
 
 use super::check::Failure;
+use super::diagnosis::CheckResults;
 use super::mounts::{await_disks, probe_disks};
 use super::report::read_problem;
 use super::service::{Processes, Service};
@@ -49,6 +51,7 @@ pub struct Subject {
 pub struct Monitor {
     health: watch::Receiver<Health>,
     uid: Arc<OnceLock<u32>>,
+    results: Arc<Mutex<CheckResults>>,
     _task: JoinSet<()>,
 }
 
@@ -56,15 +59,28 @@ impl Monitor {
     pub fn start(subject: Subject) -> Self {
         let (sender, health) = watch::channel(Health::Pending(None));
         let now = Instant::now();
-        let observer = Observer { subject, health: sender, since: now, check_at: now, failures: 0, invocation: None };
+        let results = Arc::<Mutex<CheckResults>>::default();
+        let observer = Observer {
+            subject,
+            health: sender,
+            results: results.clone(),
+            since: now,
+            check_at: now,
+            failures: 0,
+            invocation: None,
+        };
         let uid = Arc::new(OnceLock::new());
         let mut task = JoinSet::new();
         task.spawn(observer.run(uid.clone()));
-        Self { health, uid, _task: task }
+        Self { health, uid, results, _task: task }
     }
 
     pub fn health(&mut self) -> Health {
         self.health.borrow_and_update().clone()
+    }
+
+    pub fn check_results(&self) -> CheckResults {
+        *self.results.lock()
     }
 
     /// The user of the service, if that works.
@@ -140,6 +156,7 @@ impl Subject {
 struct Observer {
     subject: Subject,
     health: watch::Sender<Health>,
+    results: Arc<Mutex<CheckResults>>,
     /// The beginning of the wait for a starting service.
     since: Instant,
     check_at: Instant,
@@ -159,6 +176,7 @@ impl Observer {
                 Ok(None) => {}
                 Ok(Some(health)) => self.publish(health),
                 Err(problem) => {
+                    self.results.lock().has_latest_passed = None;
                     if !matches!(*self.health.borrow(), Health::Unknown { .. }) {
                         self.publish(Health::Unknown { problem: read_problem(problem), since: clock::now() });
                     }
@@ -187,6 +205,7 @@ impl Observer {
     async fn observe(&mut self) -> Result<Option<Health>, Problem> {
         let processes = self.subject.service.processes(&self.subject.logs).await?;
         if let Some(how) = self.how_it_ended(&processes).await {
+            self.results.lock().has_latest_passed = None;
             return self.exited(&how).await;
         }
         // A check notices the failure of a unit without processes, but a kill would still miss them.
@@ -244,7 +263,10 @@ impl Observer {
             return Ok(None);
         };
         self.check_at = Instant::now() + Duration::from_secs(check.interval_s);
-        let Err(failure) = self.subject.check().await else {
+        let result = self.subject.check().await;
+        self.results.lock().has_latest_passed = Some(result.is_ok());
+        let Err(failure) = result else {
+            self.results.lock().last_pass = Some(SystemTime::now());
             self.failures = 0;
             return Ok(Some(Health::Working(warning.map(read_problem))));
         };

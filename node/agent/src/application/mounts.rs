@@ -120,7 +120,7 @@ impl Mounted {
     }
 
     /// Whether the path is a link to the device, and not a mount point.
-    fn is_link(&self) -> bool {
+    pub fn is_link(&self) -> bool {
         self.disk.is_root || self.disk.is_raw
     }
 

@@ -3,17 +3,19 @@
 
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use tokio::sync::watch;
 use tokio::time::sleep;
 use twinrail_common::clock;
 use twinrail_common::status::reason::problem;
 use twinrail_failover::Moment;
-use twinrail_failover::application::{self, Action, CHECK_EVERY, Goal, Host, Outcome, Supervisor};
+use twinrail_failover::application::{self, Action, CHECK_EVERY, Goal, Host, Outcome, Progress, Supervisor};
 use twinrail_proto::domain::Name;
-use twinrail_proto::grpc::v1::{Problem, Reason};
+use twinrail_proto::grpc::v1::{ApplicationStatus, Problem, Reason};
 
+use super::diagnosis::Diagnosis;
+use super::logbook::Logbook;
 use super::monitor::Monitor;
 use super::mounts::probe_disks;
 use super::plan::{Devices, Granted, Plan};
@@ -55,6 +57,8 @@ pub struct Performer {
     /// The addresses that the service gets: those of the plan that were not refused.
     addresses: Vec<String>,
     findings: Findings,
+    diagnosis: Diagnosis,
+    logbook: Arc<Logbook>,
     reports: watch::Sender<Option<Reported>>,
 }
 
@@ -65,7 +69,10 @@ impl Performer {
         {
             setup.adopt(current);
         }
+        let logbook = shared.logbooks.open(&profile, &shared.records);
         if let Some(service) = &setup.service {
+            logbook.follow_unit(service.config.unit_for(&profile), setup.start_time.unwrap_or_else(SystemTime::now));
+            logbook.note("the agent has restarted; its earlier steps are in its own log");
             _ = shared.claim(&service.config, &profile);
         }
         shared.set_awaited_disks(&profile, setup.mount_sources().collect());
@@ -79,6 +86,8 @@ impl Performer {
             version: 0,
             addresses: Vec::new(),
             findings: Findings::default(),
+            diagnosis: Diagnosis::default(),
+            logbook,
             reports,
         }
     }
@@ -103,6 +112,7 @@ impl Performer {
             self.setup.keep_record(supervisor.record());
             self.monitor.take_if(|_| !supervisor.is_monitoring());
             self.publish(&supervisor, action, situation);
+            self.logbook.note_action(action, host.service.is_some());
             let has_changed = *at_round_start.get_or_insert_with(|| wanted.clone()) != wanted;
             let work = async {
                 match action {
@@ -171,20 +181,33 @@ impl Performer {
         }
     }
 
-    fn publish(&self, supervisor: &Supervisor, action: Action, situation: Option<&Situation>) {
+    fn publish(&mut self, supervisor: &Supervisor, action: Action, situation: Option<&Situation>) {
         if let Some(Situation { plan, devices, .. }) = situation {
             let absent = plan.mounts.iter().filter(|(name, _)| !devices.nodes.contains_key(*name));
             let awaited = self.setup.mount_sources().chain(absent.map(|(_, disk)| disk.source()));
             self.shared.set_awaited_disks(&self.profile, awaited.collect());
         }
         let Some((plan, report)) = self.plan.clone().zip(supervisor.report()) else { return };
-        let reported = Reported { plan, report, findings: self.findings.clone() };
+        let diagnosis = self.diagnose(&plan, &report.progress);
+        let reported = Reported { plan, report, findings: self.findings.clone(), diagnosis };
         let before = self.reports.borrow().clone();
         reported.log(&self.profile, before.as_ref(), action);
         if before.as_ref() != Some(&reported) {
+            let logged = before.as_ref().map(Reported::lines).unwrap_or_default();
+            reported.lines().into_iter().filter(|line| !logged.contains(line)).for_each(|line| self.logbook.note(line));
             self.reports.send_replace(Some(reported));
             self.shared.news.notify_one();
         }
+    }
+
+    fn diagnose(&mut self, plan: &Plan, progress: &Progress) -> ApplicationStatus {
+        let goal = plan.goal(self.version);
+        self.diagnosis.note_state(&goal, progress.state(), progress.failure());
+        let results = self.monitor.as_ref().map(Monitor::check_results).unwrap_or_default();
+        let config = plan.service.as_ref().and_then(|name| self.shared.application(name).ok());
+        let check =
+            config.map(|config| self.diagnosis.check(config.check.as_ref().map(|check| check.interval_s), results));
+        ApplicationStatus { check, ..self.diagnosis.status(&goal) }
     }
 
     async fn rest(
@@ -223,7 +246,10 @@ impl Performer {
             Action::Fence => self.fence().await?,
             Action::RemoveAddresses => self.setup.remove_addresses().await,
             Action::Remove { kill_after } => self.remove(kill_after).await,
-            Action::CheckMounts => self.setup.mount_fault().await.map_or(Ok(()), Err)?,
+            Action::CheckMounts => {
+                self.setup.mount_fault().await.map_or(Ok(()), Err)?;
+                self.diagnosis.check_space(self.setup.writable_mount_points()).await;
+            }
             Action::CheckDisks => probe_disks(&self.setup.disks()).await?,
             Action::CheckService => {
                 if let Some(subject) = self.setup.subject(&here().plan, self.shared.system.as_ref()) {
@@ -335,6 +361,7 @@ impl Performer {
         let name = plan.service.as_ref().expect("only a profile with a service is started");
         let config = self.shared.application(name)?.clone();
         self.shared.claim(&config, &self.profile)?;
+        self.logbook.follow_unit(config.unit_for(&self.profile), SystemTime::now());
         let service = Service {
             config,
             profile: self.profile.clone(),

@@ -16,6 +16,8 @@ pub struct Reported {
     pub plan: Plan,
     pub report: Report,
     pub findings: Findings,
+    /// The fields of the status that [`super::diagnosis`] supplies.
+    pub diagnosis: ApplicationStatus,
 }
 
 /// What the actions have found for one plan.
@@ -34,7 +36,7 @@ impl Reported {
     /// Nothing has been done for the plan.
     pub fn new(plan: Plan) -> Self {
         let report = Report { progress: Progress::new(&plan.goal(0)), ..Report::default() };
-        Self { plan, report, findings: Findings::default() }
+        Self { plan, report, findings: Findings::default(), diagnosis: ApplicationStatus::default() }
     }
 
     pub fn state(&self) -> State {
@@ -42,7 +44,7 @@ impl Reported {
     }
 
     pub fn write(&self, profile: &Name, revision: u64, mount_directory: String) -> ApplicationReport {
-        let Report { progress, condition, restarts, gave_up, warning } = &self.report;
+        let Report { progress, condition, restarts, gave_up, warning: _ } = &self.report;
         let Findings { disks, addresses, uid, new_volumes } = &self.findings;
         let state = match progress.state() {
             State::Starting => ApplicationState::Starting,
@@ -67,9 +69,31 @@ impl Reported {
                 mount_directory,
                 restarts: *restarts,
                 recovery_problem: gave_up.as_ref().map(write_move_problem),
-                warnings: warning.iter().map(write_move_problem).collect(),
+                warnings: self.warnings().collect(),
+                ..self.diagnosis.clone()
             }),
         }
+    }
+
+    fn warnings(&self) -> impl Iterator<Item = Problem> {
+        self.report.warning.iter().map(write_move_problem).chain(self.diagnosis.warnings.iter().cloned())
+    }
+
+    /// What is so now, as lines for the profile's log. The caller logs those that the previous report lacked.
+    pub fn lines(&self) -> Vec<String> {
+        let of_step = |Step { name, state, took: _, problem }: &Step| {
+            let name = name.as_str();
+            match (state, problem) {
+                (application::StepState::Done, _) => Some(format!("step `{name}` is done")),
+                (application::StepState::Failed, Some(problem)) => {
+                    Some(format!("step `{name}` has failed: {}", problem.text))
+                }
+                (_, problem) => Some(format!("step `{name}` is waiting: {}", problem.as_ref()?.text)),
+            }
+        };
+        let steps = self.report.progress.steps.iter().filter_map(of_step);
+        let warnings = self.warnings().map(|warning| format!("warning: {}", warning.text));
+        steps.chain(warnings).chain(self.report.gave_up.iter().map(|problem| problem.text.clone())).collect()
     }
 
     /// Logs what has changed since the previous report, and the repair that begins with `action`.

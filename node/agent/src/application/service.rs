@@ -187,7 +187,7 @@ impl Service {
     }
 
     fn log(&self, logs: &Path, action: Action) -> PathBuf {
-        logs.join(format!("{}.{}.log", self.profile, action.verb()))
+        logs::path(logs, &self.profile, action.verb())
     }
 
     /// Returns when the action has taken too long. A start continues while the check reports that it is in progress.

@@ -44,7 +44,7 @@ pub struct Setup {
     mounts: BTreeMap<Name, Mounted>,
     /// The service that may be running.
     pub service: Option<Service>,
-    start_time: Option<SystemTime>,
+    pub start_time: Option<SystemTime>,
     /// Its script has left processes behind.
     had_processes: bool,
     #[serde(skip)]
@@ -143,6 +143,11 @@ impl Setup {
     /// The block devices of the mounts.
     pub fn disks(&self) -> Vec<PathBuf> {
         self.mounts.values().map(|mounted| mounted.node.clone()).collect()
+    }
+
+    pub fn writable_mount_points(&self) -> Vec<PathBuf> {
+        let writable = self.mounts.values().filter(|mounted| !mounted.is_link() && !mounted.disk.read_only);
+        writable.map(|mounted| mounted.path.clone()).collect()
     }
 
     /// The first file system that is unmounted, read-only or shut down.

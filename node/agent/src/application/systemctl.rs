@@ -66,11 +66,15 @@ pub async fn control_unit(verb: &str, unit: &str, timeout: impl Future<Output = 
 
 /// The last lines that the unit has logged since then.
 pub async fn journal(unit: &str, since: SystemTime) -> String {
-    let since = since.duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
-    let since = format!("--since=@{}.{:06}", since.as_secs(), since.subsec_micros());
+    let since = format!("--since={}", journal_time(since));
     // Without --reverse, --since would select the first lines instead of the last.
     let arguments = ["--quiet", "--output=cat", "--reverse", "--lines=6", &since, "--unit", unit];
     let lines = query("journalctl", &arguments).await.unwrap_or_default();
     let shortened = lines.lines().rev().map(|line| line.chars().take(LONGEST_JOURNAL_LINE).collect::<String>());
     shortened.collect::<Vec<_>>().join(" ")
+}
+
+pub fn journal_time(time: SystemTime) -> String {
+    let time = time.duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
+    format!("@{}.{:06}", time.as_secs(), time.subsec_micros())
 }

@@ -4,6 +4,7 @@ use std::time::SystemTime;
 
 use clap::Args;
 use comfy_table::Table;
+use twinrail_proto::domain::AccessRule;
 use twinrail_proto::grpc::v1;
 
 use super::description::{DescriptionOption, description_fact};
@@ -19,7 +20,7 @@ impl ResourceCommands for v1::AccessList {
     const NOUN: &str = "access list";
     const ABOUT_LIST: &str = "List access lists";
     const ABOUT_CREATE: &str = "Create an access list";
-    const ABOUT_UPDATE: &str = "Replace the rules of an access list, for all vNICs that use it";
+    const ABOUT_UPDATE: &str = "Change the rules of an access list, for all vNICs that use it";
     const ABOUT_RENAME: &str = "Rename an access list and update all references to it";
     const ABOUT_DELETE: &str = "Delete an unused access list";
 }
@@ -32,6 +33,15 @@ pub struct AccessListContent {
     /// rule that matches a packet decides, and a packet that matches none is dropped.
     #[arg(long)]
     rule: Option<Vec<String>>,
+    /// Add a rule, and keep the others (repeatable). A `deny` rule goes first, and an `allow` rule last.
+    #[arg(long, value_name = "RULE", conflicts_with = "rule")]
+    add_rule: Vec<AccessRule>,
+    /// Put the added rules before this rule instead.
+    #[arg(long, value_name = "RULE", requires = "add_rule")]
+    before: Option<AccessRule>,
+    /// Remove a rule, and keep the others (repeatable).
+    #[arg(long, value_name = "RULE", conflicts_with = "rule")]
+    remove_rule: Vec<AccessRule>,
     #[command(flatten)]
     description: DescriptionOption,
 }
@@ -44,8 +54,38 @@ impl Content for AccessListContent {
         if let Some(rules) = self.rule {
             list.rules = rules;
         }
-        Ok(())
+        for rule in &self.remove_rule {
+            position(list, rule)?;
+            list.rules.retain(|present| *present != rule.to_string());
+        }
+        self.add_rule.iter().try_for_each(|rule| add(list, rule, self.before.as_ref()))
     }
+}
+
+/// A rule that the list already has stays where it is, unless a place is given.
+fn add(list: &mut v1::AccessList, rule: &AccessRule, before: Option<&AccessRule>) -> Result<(), Failure> {
+    let text = rule.to_string();
+    let index = match before {
+        Some(next) => {
+            list.rules.retain(|present| *present != text);
+            position(list, next)?
+        }
+        None if list.rules.contains(&text) => return Ok(()),
+        None if rule.allows => list.rules.len(),
+        None => 0,
+    };
+    list.rules.insert(index, text);
+    Ok(())
+}
+
+fn position(list: &v1::AccessList, rule: &AccessRule) -> Result<usize, Failure> {
+    let missing = || {
+        Failure::Stopped(format!(
+            "the access list has no rule `{rule}`; see `twinrail access-list show {}`",
+            short(&list.name)
+        ))
+    };
+    list.rules.iter().position(|present| *present == rule.to_string()).ok_or_else(missing)
 }
 
 impl Readable for v1::AccessList {
@@ -71,4 +111,25 @@ impl Readable for v1::AccessList {
 /// The API uses the empty rule for the packets that match no other.
 pub fn rule_text(rule: &str) -> String {
     if rule.is_empty() { "(deny the rest)" } else { rule }.to_owned()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_added_rule_goes_where_it_has_an_effect() {
+        for (rule, before, expected) in [
+            ("allow out", None, Some("deny in udp, allow in, allow out")),
+            ("deny in tcp", None, Some("deny in tcp, deny in udp, allow in")),
+            ("ALLOW  in any", None, Some("deny in udp, allow in")),
+            ("allow in", Some("deny in 17"), Some("allow in, deny in udp")),
+            ("allow out", Some("deny out"), None),
+        ] {
+            let mut list =
+                v1::AccessList { rules: vec!["deny in udp".into(), "allow in".into()], ..Default::default() };
+            let result = add(&mut list, &rule.parse().unwrap(), before.map(|text| text.parse().unwrap()).as_ref());
+            assert_eq!(result.ok().map(|()| list.rules.join(", ")).as_deref(), expected, "{rule}");
+        }
+    }
 }

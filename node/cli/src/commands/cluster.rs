@@ -449,10 +449,17 @@ impl Readable for v1::Path {
 }
 
 impl Readable for v1::AuditEntry {
-    const HEADINGS: &'static [&'static str] = &["REVISION", "TIME", "ACTOR", "WHAT", "OUTCOME"];
+    const HEADINGS: &'static [&'static str] = &["REVISION", "TIME", "ACTOR", "WHAT", "OUTCOME", "FIELDS"];
 
     fn row(&self, _now: SystemTime) -> Vec<String> {
         let (revision, time) = (self.revision.to_string(), time(self.time.as_ref()));
-        vec![revision, time, self.actor.clone(), self.summary.clone(), self.outcome.clone()]
+        vec![
+            revision,
+            time,
+            self.actor.clone(),
+            self.summary.clone(),
+            self.outcome.clone(),
+            self.changed_fields.join(", "),
+        ]
     }
 }

@@ -116,6 +116,9 @@ fn an_application() {
         name: "profiles/web-1".into(),
         vnics: [("eth0".into(), vnic.clone())].into(),
         application: Some(v1::ApplicationStatus {
+            check: Some(v1::ServiceCheck { state: v1::CheckState::Failing.into(), ..Default::default() }),
+            last_failure: None,
+            last_failure_time: None,
             state: v1::ApplicationState::Failed.into(),
             steps: vec![
                 step("addresses", v1::StepState::Done, 3, None),

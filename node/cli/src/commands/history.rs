@@ -49,7 +49,7 @@ impl History {
 }
 
 impl Readable for v1::history::Point {
-    const HEADINGS: &'static [&'static str] = &["TIME", "SEND MBPS", "RECEIVE MBPS", "DISK LATENCY"];
+    const HEADINGS: &'static [&'static str] = &["TIME", "SEND MBPS", "RECEIVE MBPS", "DISK LATENCY", "STALL"];
 
     fn row(&self, _now: SystemTime) -> Vec<String> {
         let mbps = |bits_per_second: u64| format!("{:.3}", bits_per_second as f64 / 1e6);
@@ -59,6 +59,7 @@ impl Readable for v1::history::Point {
             mbps(self.sent_bits_per_second),
             mbps(self.received_bits_per_second),
             latency.unwrap_or_else(|| NOTHING.to_owned()),
+            if self.stall_ms == 0 { NOTHING.to_owned() } else { format!("{:.1} s", f64::from(self.stall_ms) / 1e3) },
         ]
     }
 }

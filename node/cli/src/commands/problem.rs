@@ -43,7 +43,7 @@ pub enum ProblemCommand {
     Watch(Selection),
     /// Record that you know of a problem.
     ///
-    /// The problem stays listed, but the supplied alert rules ignore it.
+    /// The problem stays listed, but the supplied alert rules ignore it until it spreads to another profile or adapter.
     Acknowledge {
         /// Name of the problem, as in `twinrail problem list`.
         name: String,
@@ -207,6 +207,9 @@ fn headline(problem: &v1::ClusterProblem, now: SystemTime) -> String {
         Some(cleared) => format!("cleared {} ago", age(Some(cleared), now)),
         None => format!("began {} ago", age(problem.start_time.as_ref(), now)),
     };
+    if let Some(worsened) = &problem.worsen_time {
+        when += &format!(", spread {} ago", age(Some(worsened), now));
+    }
     if problem.occurrences > 1 {
         when += &format!(", {} times", problem.occurrences);
     }

@@ -10,6 +10,7 @@ use twinrail_proto::grpc::v1;
 use super::application::{mount_part, profile_state, setting_facts, state_summary, step_part};
 use super::description::description_fact;
 use super::profile_edit::{NewProfile, ProfileChange};
+use super::profile_logs::Logs;
 use super::profile_move::{is_unfinished, step_table, summary};
 use super::profile_service::ServiceControl;
 use super::settle::{Change, Goal, binding, get, mark_done, pending_text, settle};
@@ -35,6 +36,11 @@ pub enum ProfileCommand {
         /// Name of the profile.
         name: String,
     },
+    /// Print the recent output of a profile's service, with Twinrail's own steps.
+    ///
+    /// This needs the role server-admin or cluster-admin, and works without a quorum. JSON output has one response per
+    /// line.
+    Logs(Logs),
     /// Create a profile and allocate its MAC addresses and WWNs.
     Create(NewProfile),
     /// Change a profile's description, mounts, service, recovery or spare settings.
@@ -169,6 +175,7 @@ impl ProfileCommand {
             Self::Show { name } => {
                 session.print_one(&get(session, &full(ResourceKind::Profile, &name), session.stale_ok()).await?);
             }
+            Self::Logs(logs) => logs.run(session).await?,
             Self::Create(new) => new.run(session).await?,
             Self::Update(change) => change.run(session).await?,
             Self::Rename { name, new_name: new_id, precondition } => {
@@ -222,7 +229,9 @@ async fn deploy(session: &Session, name: &str, server: Option<&str>, how: Bindin
     if how.no_wait {
         task::mention(response.outcome.as_ref());
     } else if !session.dry_run() {
-        response.profile = Some(settle(session, &name, Change::Deployment, &goal, response.outcome.as_ref()).await?);
+        let task = response.outcome.as_ref().map(|outcome| outcome.task.as_str()).filter(|task| !task.is_empty());
+        response.profile =
+            Some(settle(session, &name, Change::Deployment { task }, &goal, response.outcome.as_ref()).await?);
     }
     session.print_changed(&response, response.profile.as_ref(), response.outcome.as_ref(), "deployed");
     Ok(())

@@ -7,6 +7,7 @@ use twinrail_proto::grpc::convert::{ApplicationFields, write_grace};
 use twinrail_proto::grpc::v1;
 
 use super::grace;
+use crate::text::time;
 
 #[derive(Args, Clone, Debug)]
 pub struct RecoveryOptions {
@@ -203,9 +204,26 @@ pub fn status_facts(status: &v1::ApplicationStatus) -> Vec<(&'static str, String
     if status.restarts > 0 {
         facts.push(("restarts", status.restarts.to_string()));
     }
+    facts.extend(status.check.as_ref().map(|check| ("check", check_text(check))));
+    if let Some(failure) = &status.last_failure {
+        facts.push(("last failure", format!("{}: {}", time(status.last_failure_time.as_ref()), failure.text)));
+    }
     facts.extend(status.recovery_problem.iter().map(|problem| ("NO RECOVERY", problem.text.clone())));
     facts.extend(status.warnings.iter().map(|warning| ("WARNING", warning.text.clone())));
     facts
+}
+
+fn check_text(check: &v1::ServiceCheck) -> String {
+    let last_pass = match &check.last_pass_time {
+        Some(passed) => format!("last passed {}", time(Some(passed))),
+        None => "not seen to pass".to_owned(),
+    };
+    match check.state() {
+        v1::CheckState::Passing => format!("passed within the last {} s", check.interval.unwrap_or_default().seconds),
+        v1::CheckState::Failing => format!("FAILING, {last_pass}"),
+        v1::CheckState::NotRunning | v1::CheckState::Unspecified => format!("not running, {last_pass}"),
+        v1::CheckState::None => "none, so a hang is not noticed".to_owned(),
+    }
 }
 
 #[cfg(test)]

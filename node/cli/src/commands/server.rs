@@ -129,6 +129,12 @@ pub struct ServerContent {
     /// Let the server run its own profiles, and take those of other servers while it has room. Replaces --spare.
     #[arg(long, num_args = 0..=1, default_missing_value = "true")]
     shared_spare: Option<bool>,
+    /// Begin planned work: the server's own problems raise no alert, and the cluster does not choose it as a spare.
+    #[arg(long)]
+    maintenance: bool,
+    /// End the maintenance.
+    #[arg(long, conflicts_with = "maintenance")]
+    no_maintenance: bool,
     /// Maximum number of adapters on the server [default for a new server: 256]
     #[arg(long, value_parser = clap::value_parser!(u32).range(1..))]
     max_adapters: Option<u32>,
@@ -149,11 +155,22 @@ impl Content for ServerContent {
     type Message = v1::Server;
 
     fn write_into(self, server: &mut v1::Server) -> Result<(), Failure> {
-        let Self { spare, shared_spare, max_adapters, label, remove_label, rail_speed, description } = self;
+        let Self {
+            spare,
+            shared_spare,
+            maintenance,
+            no_maintenance,
+            max_adapters,
+            label,
+            remove_label,
+            rail_speed,
+            description,
+        } = self;
         description.write_into(&mut server.description);
         server.rail_mbps = rail_speed.map_or(server.rail_mbps, |it| it.0);
         server.spare = spare.unwrap_or(server.spare && shared_spare != Some(true));
         server.shared_spare = shared_spare.unwrap_or(server.shared_spare && spare != Some(true));
+        server.maintenance = (server.maintenance || maintenance) && !no_maintenance;
         server.max_adapters = max_adapters.unwrap_or(server.max_adapters);
         edit_map("label", &mut server.labels, &label, &remove_label)
     }
@@ -238,6 +255,10 @@ fn spare(server: &v1::Server) -> String {
     }
 }
 
+fn state_with_maintenance(server: &v1::Server) -> String {
+    state(server.state()) + if server.maintenance { ", MAINTENANCE" } else { "" }
+}
+
 fn memory(server: &v1::Server) -> Option<String> {
     let (declared, offered) = (Memory::roughly(server.declared_memory_bytes), Memory::roughly(server.memory_bytes));
     (server.memory_bytes > 0).then(|| format!("{offered} for profiles, which declare {declared}"))
@@ -257,7 +278,7 @@ impl Readable for v1::Server {
             spare(self),
             self.max_adapters.to_string(),
             age,
-            state(self.state()),
+            state_with_maintenance(self),
             paths(&self.paths),
             or_nothing(&self.version),
         ]
@@ -267,7 +288,7 @@ impl Readable for v1::Server {
         let (a, b) = rails(self);
         let mut facts = vec![
             ("name", short(&self.name)),
-            ("state", state(self.state())),
+            ("state", state_with_maintenance(self)),
             ("machine", or_nothing(&self.machine_id)),
             ("rail A", a),
             ("rail B", b),

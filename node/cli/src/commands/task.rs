@@ -62,7 +62,7 @@ impl TaskCommand {
     }
 }
 
-async fn get(session: &Session, name: &str, stale_ok: bool) -> Result<v1::Task, Failure> {
+pub async fn get(session: &Session, name: &str, stale_ok: bool) -> Result<v1::Task, Failure> {
     let request = v1::GetTaskRequest { name: in_collection("tasks", name), stale_ok };
     Ok(session.tasks().get_task(session.ask(request)).await?.into_inner())
 }
@@ -149,7 +149,7 @@ fn hint(outcome: Option<&v1::Outcome>) -> Option<String> {
     Some(format!("For the result, run `twinrail task wait {}`.", short(&outcome.task)))
 }
 
-fn status(task: &v1::Task) -> String {
+pub fn status(task: &v1::Task) -> String {
     match &task.problem {
         Some(problem) if task.progress.is_empty() => problem.text.clone(),
         Some(problem) => format!("{}: {}", task.progress, problem.text),

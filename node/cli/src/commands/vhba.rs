@@ -187,6 +187,17 @@ impl Readable for v1::Vhba {
             ("epoch", epoch(self.home.as_ref())),
             ("device", device(self.device.as_ref())),
         ];
+        facts.extend((!self.initiator_name.is_empty()).then(|| ("initiator", self.initiator_name.clone())));
+        if let Some(path) = &self.path {
+            facts.extend(
+                path.stand_in
+                    .then(|| ("STAND-IN", format!("{} serves it in place of its home", short(&path.director)))),
+            );
+            facts.extend(
+                (!path.rdma_failure.is_empty())
+                    .then(|| ("NO RDMA", format!("the data use TCP: {}", path.rdma_failure))),
+            );
+        }
         facts.extend(self.device.iter().flat_map(|it| &it.guarantee_problem).map(|it| ("GUARANTEE", it.text.clone())));
         facts.extend(self.device.iter().flat_map(|it| &it.warnings).map(|it| ("SHARED", it.text.clone())));
         facts.extend(traffic_facts(self.device.as_ref(), ["writing", "reading"]));
@@ -293,6 +304,7 @@ mod tests {
             wwpn: "50:01:43:80:00:00:00:01".into(),
             wwnn: "50:01:43:80:00:00:00:02".into(),
             san: "sans/array".into(),
+            initiator_name: "naa.5001438000000001".into(),
             lun_mask: vec![0, 7],
             boot_lun: Some(0),
             session: Some(v1::VhbaSession {
@@ -310,7 +322,13 @@ mod tests {
                 phases: vec![v1::PhaseTime { phase: "login".into(), ms: 2 }],
                 ..Default::default()
             }),
-            path: Some(v1::VhbaPath { director: "directors/d1".into(), rail: "A".into(), ..Default::default() }),
+            path: Some(v1::VhbaPath {
+                director: "directors/d1".into(),
+                rail: "A".into(),
+                stand_in: true,
+                rdma_failure: "the queue pair has failed".into(),
+                ..Default::default()
+            }),
             luns: vec![v1::VhbaLun {
                 lun: 7,
                 octets: 10 << 30,

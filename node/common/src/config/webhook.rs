@@ -5,6 +5,7 @@ use std::path::PathBuf;
 
 use http::{HeaderName, Uri};
 use serde::Deserialize;
+use twinrail_proto::domain::Severity;
 
 use super::{Check, Problem, check_path, problem_if};
 
@@ -15,6 +16,7 @@ pub struct WebhookConfig {
     pub ca_file: Option<PathBuf>,
     pub secret_file: Option<PathBuf>,
     secret_header: Option<String>,
+    pub min_severity: Option<Severity>,
 }
 
 impl WebhookConfig {
@@ -80,6 +82,7 @@ mod tests {
         for (section, expected) in [
             ("", "webhook.url: must be a URL"),
             ("url = 'chat.example/s3cret'", "webhook.url: must be a URL"),
+            ("url = 'https://chat.example/s3cret'\nmin_severity = 'high'", "`critical`, `warning`, `info`"),
             ("url = 'https://me:s3cret@chat.example'", "must not contain a login"),
             ("url = 'https://chat.example:70000/s3cret'", "the port must be"),
             ("url = https://chat.example/s3cret", "url = https://..."),

@@ -14,6 +14,7 @@ use twinrail_proto::grpc::v1;
 use twinrail_raft_store::state::{Operation, State, Versioned, VhbaSpec, VnicSpec};
 
 use super::call::{ChangeHead, Head};
+use super::device::add_initiator_name;
 use super::input::{read_vhba, read_vnic};
 use super::page::{Page, Pager};
 use super::resource::{Changed, checked, event_of, not_found};
@@ -361,8 +362,9 @@ impl Api {
         let mut message = adapter.write(&profile.name, modified);
         let Parts { id, home, network, device } = T::parts(&mut message);
         *device = self.device(state, profile, id, home, network);
-        if let (Some(vhba), Some(binding)) = (T::as_vhba(&mut message), &profile.binding) {
-            self.add_report(vhba, &binding.server);
+        if let Some(vhba) = T::as_vhba(&mut message) {
+            add_initiator_name(state, vhba);
+            profile.binding.iter().for_each(|binding| self.add_report(vhba, &binding.server));
         }
         message
     }

@@ -2,7 +2,7 @@
 //! from the homes of vHBAs.
 
 use twinrail_common::status::reason::{reason_if, reason_of};
-use twinrail_proto::domain::{AdapterId, AdapterKind, Name, Profile, Rail, ResourceKey, ResourceKind};
+use twinrail_proto::domain::{AdapterId, AdapterKind, Name, Profile, Rail, ResourceKey, ResourceKind, SanKind};
 use twinrail_proto::grpc::convert::{
     Path, Problems, adapter_name, etag, parse_reference, resource_name, write_restrictions,
 };
@@ -10,6 +10,7 @@ use twinrail_proto::grpc::internal::v1 as internal;
 use twinrail_proto::grpc::v1;
 use twinrail_proto::grpc::v1::Reason;
 use twinrail_raft_store::state::State;
+use twinrail_storage::san::iscsi::initiator_name;
 
 use super::Api;
 use super::bandwidth::guarantee_problem;
@@ -44,6 +45,7 @@ impl Api {
 
     /// For all adapters of a profile that was written already.
     pub fn add_devices(&self, state: &State, profile: &mut v1::Profile) {
+        profile.vhbas.values_mut().for_each(|vhba| add_initiator_name(state, vhba));
         let Some(binding) = &mut profile.binding else { return };
         let Some(server) = parse(ResourceKind::Server, &binding.server) else { return };
         if let Some(known) = state.servers().get(&server) {
@@ -119,7 +121,7 @@ impl Api {
             let held = luns.iter().find(|lun| matches!(lun.reason(), Reason::LunMissing | Reason::VolumeChanged));
             let held = held.map(|lun| (lun.reason(), format!("LUN {}: {}", lun.lun, lun.problem)));
             vhba.luns = luns.into_iter().map(write_lun).collect();
-            vhba.path = Some(write_path(path));
+            vhba.path = Some(write_path(path, vhba.home.as_ref()));
             if let Some((reason, problem)) = held.or(not_shown(vhba).map(|text| (Reason::LunMissing, text)))
                 && let Some(device) = vhba.device.as_mut().filter(|it| it.state() == v1::DeviceState::Up)
             {
@@ -219,6 +221,15 @@ impl Api {
     }
 }
 
+pub(super) fn add_initiator_name(state: &State, vhba: &mut v1::Vhba) {
+    let san = parse(ResourceKind::San, &vhba.san).and_then(|name| state.sans().get(&name));
+    if let Some(SanKind::Iscsi { login, .. }) = san.map(|found| &found.value.kind)
+        && let Ok(wwpn) = vhba.wwpn.parse()
+    {
+        vhba.initiator_name = initiator_name(login.initiator_prefix.as_deref(), wwpn);
+    }
+}
+
 /// A LAN or a SAN by its resource name.
 fn key_of(network: &str) -> Option<ResourceKey> {
     let key = |kind| parse(kind, network).map(|name| ResourceKey { kind, name });
@@ -274,7 +285,7 @@ fn write_lun(lun: internal::Lun) -> v1::VhbaLun {
     v1::VhbaLun { lun, octets, block_length, product, read_only, export, device, problem, reason }
 }
 
-fn write_path(path: internal::VhbaPath) -> v1::VhbaPath {
+fn write_path(path: internal::VhbaPath, home: Option<&v1::Home>) -> v1::VhbaPath {
     let internal::VhbaPath {
         director,
         rail,
@@ -285,11 +296,14 @@ fn write_path(path: internal::VhbaPath) -> v1::VhbaPath {
         written_octets,
         replayed,
         errors,
+        rdma_failure,
         ..
     } = path;
     let director = if director.is_empty() { director } else { format!("directors/{director}") };
     let rail = Rail::ALL.get(rail as usize).filter(|_| !director.is_empty());
     v1::VhbaPath {
+        stand_in: !director.is_empty() && home.is_some_and(|home| home.director != director),
+        rdma_failure,
         director,
         rail: rail.map(Rail::to_string).unwrap_or_default(),
         reason: reason_if(Reason::HomeNotReady, &refusal),
@@ -359,10 +373,13 @@ mod tests {
 
     #[test]
     fn a_path_to_nobody_names_no_rail() {
+        let home = v1::Home { director: "directors/d1".into(), ..Default::default() };
         let path = internal::VhbaPath { director: "d2".into(), rail: 1, ..Default::default() };
-        let written = write_path(path.clone());
+        let written = write_path(path.clone(), Some(&home));
+        assert!(written.stand_in);
         assert_eq!((written.director.as_str(), written.rail.as_str()), ("directors/d2", "B"));
-        let written = write_path(internal::VhbaPath { director: String::new(), ..path });
+        let written = write_path(internal::VhbaPath { director: String::new(), ..path }, Some(&home));
+        assert!(!written.stand_in);
         assert_eq!((written.director.as_str(), written.rail.as_str()), ("", ""));
     }
 }

@@ -81,6 +81,7 @@ pub fn read_vnic(message: v1::Vnic, at: &Path<'_>, problems: &mut Problems) -> O
 
 pub fn read_vhba(message: v1::Vhba, at: &Path<'_>, problems: &mut Problems) -> Option<VhbaSpec> {
     let v1::Vhba {
+        initiator_name: _,
         name: _,
         adapter_id: _,
         wwpn: _,

@@ -42,6 +42,7 @@ mod gate;
 mod grace;
 mod host_names;
 mod input;
+mod logs;
 mod machine;
 mod overview;
 mod page;

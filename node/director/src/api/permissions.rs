@@ -49,6 +49,8 @@ const TABLE: &[(&str, &str, Need)] = &[
     ("twinrail.v1.ProblemService", "ListProblems WatchProblems", READ),
     ("twinrail.v1.ProblemService", "AcknowledgeProblem", ANY_ADMIN),
     ("twinrail.v1.ProfileService", "ListProfiles GetProfile", READ),
+    // A service may log secrets.
+    ("twinrail.v1.ProfileService", "GetProfileLogs", SERVERS),
     ("twinrail.v1.ProfileService", "CreateProfile UpdateProfile RenameProfile DeleteProfile", SERVERS),
     ("twinrail.v1.ProfileService", "DeployProfile UndeployProfile MoveProfile CancelRelease", SERVERS),
     ("twinrail.v1.ProfileService", "StopProfile StartProfile RestartProfile AcceptVolume", SERVERS),

@@ -8,6 +8,7 @@ use twinrail_raft_store::state::{Applied, MoveStep, Operation};
 
 use super::assess::Mode;
 use super::impact::Impact;
+use super::indirect::Indirect;
 use super::warnings::{Check, RoomCheck};
 use crate::calls::cluster::Cluster;
 use crate::calls::leader::digest_of_intent;
@@ -40,6 +41,10 @@ impl Cluster {
     ) -> Result<Checked, GuardError> {
         let check = Check::of(self.core(), &request);
         let room = RoomCheck::of(self.core(), &request);
+        let indirect = match &request.intent {
+            Intent::Apply(operation) => Indirect::of(&self.local_state(), operation),
+            _ => Indirect::default(),
+        };
         let preview = request.validate_only;
         let mut checked = self.call_guarded(request, force, deadline).await?;
         if let Some(check) = check {
@@ -52,6 +57,10 @@ impl Cluster {
             }
         }
         checked.warnings.extend(room.into_iter().flat_map(|room| room.run(self.core(), &checked.applied)));
+        if !checked.applied.replayed {
+            checked.disruptions.extend(indirect.disruptions);
+            checked.warnings.extend(indirect.warnings);
+        }
         Ok(checked)
     }
 
@@ -153,7 +162,7 @@ fn can_disrupt(operation: &Operation) -> bool {
         CreateQosPolicy(_) | CreateTemplate(_) | CreateProfile { .. } | CreateVnic { .. } | CreateVhba { .. } => false,
         BindProfile { .. } => false,
         CreateAccessList(_) => false,
-        // Dropping traffic is what the operator asks for.
+        // `indirect` lists the affected vNICs without asking their servers.
         UpdateAccessList { .. } => false,
         // The state rejects these while the resource is in use.
         DeleteDirector { .. } | DeleteServer { .. } | DeleteProfile { .. } | Delete { .. } => false,

@@ -35,7 +35,7 @@ const CHECK_SILENCE_EVERY: Duration = Duration::from_millis(100);
 
 impl Cluster {
     /// Asks the server's agent, through another director if it is not attached to this one.
-    pub(super) async fn inspect(&self, server: &Name, inspection: Inspection) -> InspectServerResponse {
+    pub(crate) async fn inspect(&self, server: &Name, inspection: Inspection) -> InspectServerResponse {
         let core = self.core();
         let mut best = core.inspect(server, inspection.clone()).await;
         let others: Vec<Name> = core.state.read().directors().keys().filter(|it| **it != core.own).cloned().collect();
@@ -99,12 +99,12 @@ impl Core {
             () = falls_silent => Err(Contact::Recent),
             result = timeout(AGENT_TIMEOUT, self.agents.inspect(server, inspection)) => result.unwrap_or(Err(Contact::NoAnswer)),
         };
-        let (contact, InspectionResult { findings, applications, .. }) = match result {
+        let (contact, InspectionResult { findings, applications, log, .. }) = match result {
             Ok(result) => (Contact::Inspected, result),
             Err(Contact::Recent) if self.is_off(server) => (Contact::Off, InspectionResult::default()),
             Err(contact) => (contact, InspectionResult::default()),
         };
-        InspectServerResponse { contact: contact.into(), findings, applications }
+        InspectServerResponse { contact: contact.into(), findings, applications, log }
     }
 
     fn is_off(&self, server: &Name) -> bool {

@@ -15,6 +15,7 @@ mod assess;
 mod dependencies;
 mod guard;
 mod impact;
+mod indirect;
 mod inspect;
 mod moves;
 mod ports;

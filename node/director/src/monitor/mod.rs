@@ -11,3 +11,4 @@ mod reports;
 pub mod service;
 pub mod shared;
 pub mod tasks;
+pub use shared::write_severity;

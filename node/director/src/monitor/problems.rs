@@ -9,7 +9,7 @@ use tokio::time::timeout;
 use twinrail_common::clock;
 use twinrail_control::Now;
 use twinrail_proto::domain::{ClusterProblem, Name, Severity, UnixMillis};
-use twinrail_raft_store::state::{Operation, State};
+use twinrail_raft_store::state::{Operation, State, TaskChange};
 
 use super::observe::observe;
 use super::reports::{Question, ask, collect};
@@ -17,9 +17,10 @@ use super::shared::{Current, ProfileStates, STARTING, Snapshot};
 use crate::calls::cluster::Cluster;
 use crate::core::{Core, SharedCore};
 use crate::problems::disks::DiskWatch;
-use crate::problems::list::{List, OPEN_AFTER, Problems, reason};
+use crate::problems::key::reason;
+use crate::problems::list::{List, OPEN_AFTER, Problems};
 use crate::problems::observed::Observed;
-use crate::problems::{detect, profiles};
+use crate::problems::{detect, profiles, tasks};
 
 const INTERVAL: Duration = Duration::from_secs(1);
 /// How long a director with a lease uses the leader's list without a confirmation.
@@ -92,6 +93,7 @@ impl Keeper {
         log_changes(&before.problems, &snapshot.problems);
         if leads {
             self.distribute(core, &snapshot, versions, quorum_since).await;
+            end_outdated_records(core, &observed, &snapshot.problems).await;
             self.store(core).await;
         }
     }
@@ -123,6 +125,18 @@ impl Keeper {
             _ = timeout(INTERVAL, core.propose_when_all_can_read(Operation::RecordProblems(batch))).await;
         }
     }
+}
+
+/// Ends the acknowledgements of problems that have spread, and the failures of tasks that have reached their goals. A
+/// command that is lost is proposed again after the next check.
+async fn end_outdated_records(core: &Core, observed: &Observed, problems: &Problems) {
+    let spread = problems.beyond_acknowledgement(&core.state.read());
+    let withdrawals =
+        spread.into_iter().map(|problem| Operation::AcknowledgeProblem { problem: problem.into(), withdraw: true });
+    let reached = tasks::reached_late(&core.state.read(), observed);
+    let successes = (!reached.is_empty()).then_some(Operation::ChangeTask(TaskChange::GoalsReached(reached)));
+    let proposals = withdrawals.chain(successes).map(|operation| core.propose_when_all_can_read(operation));
+    _ = timeout(INTERVAL, join_all(proposals)).await;
 }
 
 fn now(core: &Core) -> Now {

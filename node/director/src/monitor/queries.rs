@@ -5,7 +5,7 @@ use twinrail_proto::grpc::v1::{Problem, ProblemList, Reason};
 use twinrail_raft_store::state::State;
 
 use crate::calls::cluster::Cluster;
-use crate::problems::list::reason;
+use crate::problems::key::reason;
 
 impl Cluster {
     pub fn problem_list(&self, state: &State, with_cleared: bool) -> ProblemList {
@@ -22,8 +22,13 @@ impl Cluster {
     pub fn outage_of(&self, profile: &Name) -> Option<Problem> {
         let snapshot = self.core().monitor.snapshot();
         let outages = snapshot.problems.outages().filter(|problem| problem.profiles.contains(profile));
-        // A silent server explains an outage, but only the wait says why a move does not end it.
-        outages.min_by_key(|problem| reason(&problem.key) != Reason::WaitingForGrace).map(brief)
+        // A silent server explains an outage better than its last report, but only the wait says why a move does not end it.
+        let rank = |problem: &&ClusterProblem| match reason(&problem.key) {
+            Reason::WaitingForGrace => 0,
+            Reason::ServerOffline | Reason::AgentNotAttached => 1,
+            _ => 2,
+        };
+        outages.min_by_key(rank).map(brief)
     }
 
     /// Set while this director cannot know that any adapter is served. It ends with the first lease, before the

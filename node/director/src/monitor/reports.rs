@@ -15,7 +15,7 @@ use twinrail_raft_store::state::{State, Versioned};
 use super::shared::Snapshot;
 use crate::calls::cluster::Cluster;
 use crate::core::Core;
-use crate::problems::observed::{Application, Cause, DiskCounters, ProfileReport, ServerReport, Session};
+use crate::problems::observed::{Application, Cause, DiskCounters, ProfileReport, ServerReport, Session, Verdict};
 use crate::problems::profiles::network_of;
 use crate::raft::{MAX_MESSAGE, decode, encode};
 use crate::servers::devices::missing_luns;
@@ -42,6 +42,7 @@ pub struct Question {
 pub struct Answer {
     pub servers: BTreeMap<Name, ServerReport>,
     pub sessions: BTreeMap<AdapterId, Session>,
+    pub restricted: BTreeMap<AdapterId, Verdict>,
     /// The remaining grace of each profile for which the director has a server lease.
     pub graces: BTreeMap<Name, Duration>,
     /// Problems of the director that its peers do not learn otherwise.
@@ -84,11 +85,13 @@ pub fn answer(cluster: &Cluster, servers: &BTreeSet<Name>) -> Answer {
     let settings = cluster.own_problems().into_iter().map(Cause::from).filter(is_setting);
     let webhook = core.monitor.webhook_error.lock().clone().map(|text| Cause::new(Reason::WebhookFailed, text));
     let graces = cluster.graces_left(&cluster.local_state());
+    let restricted = core.monitor.restricted.lock().clone();
     Answer {
         servers: server_reports(cluster, servers),
         graces,
         grades: own_grades(core),
         sessions: sessions(core),
+        restricted,
         problems: settings.chain(webhook).chain(san_warnings(core)).collect(),
         version: core.monitor.snapshot().version,
         no_quorum: None,
@@ -168,7 +171,8 @@ fn profile_report(cluster: &Cluster, state: &State, found: &Versioned<Profile>, 
 }
 
 fn add_disks(report: &mut ProfileReport, vhba: &Vhba, VhbaReport { luns, path }: &VhbaReport) {
-    report.disks.insert(vhba.id, DiskCounters { completed: path.commands, errors: path.errors });
+    let failing_lun = path.failing_luns.first().copied();
+    report.disks.insert(vhba.id, DiskCounters { completed: path.commands, errors: path.errors, failing_lun });
     let mask = vhba.luns.mask.iter().map(|lun| lun.get().into());
     if let Some(text) = missing_luns(&vhba.wwpn, mask, |number| luns.iter().any(|lun| lun.lun == number)) {
         report.faults.entry(vhba.id).or_insert(Cause::new(Reason::LunMissing, text));

@@ -6,12 +6,13 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use twinrail_failover::Moment;
-use twinrail_proto::domain::{ClusterProblem, Name, ProblemKey, ResourceKind, Severity};
+use twinrail_proto::domain::{AdapterId, ClusterProblem, Name, ProblemKey, ResourceKind, Severity};
 use twinrail_proto::grpc::convert::{reference, resource_name, timestamp};
 use twinrail_proto::grpc::v1;
 use twinrail_raft_store::state::State;
 
 use crate::problems::list::Problems;
+use crate::problems::observed::Verdict;
 
 pub(super) const STARTING: &str = "the director has just started, and has not checked everything yet";
 
@@ -31,6 +32,8 @@ pub(super) struct Snapshot {
 pub struct Monitor {
     pub(super) current: Mutex<Current>,
     pub(super) webhook_error: Mutex<Option<String>>,
+    /// Of the vNICs whose home is this director: see `Observed::restricted`.
+    pub(crate) restricted: Mutex<BTreeMap<AdapterId, Verdict>>,
 }
 
 #[derive(Default)]
@@ -66,27 +69,24 @@ impl Monitor {
         let Snapshot { version: _, problems, computed_by, incomplete } = &*snapshot;
         let listed = problems.open.iter().chain(problems.cleared.iter().filter(|_| with_cleared));
         v1::ProblemList {
-            problems: listed.map(|problem| write_problem(state, problem)).collect(),
+            problems: listed.map(|problem| write_problem(state, problems, problem)).collect(),
             computed_by: reference(ResourceKind::Director, computed_by.as_ref()),
             incomplete: if computed_by.is_some() { incomplete.clone() } else { STARTING.to_owned() },
         }
     }
 }
 
-fn write_problem(state: &State, problem: &ClusterProblem) -> v1::ClusterProblem {
+fn write_problem(state: &State, problems: &Problems, problem: &ClusterProblem) -> v1::ClusterProblem {
     let ClusterProblem { name, key, profiles, adapters, text, next_step, started, cleared, occurrences } =
         problem.clone();
     let ProblemKey { severity, subject, reason, part } = key;
-    let severity = match severity {
-        Severity::Critical => v1::Severity::Critical,
-        Severity::Warning => v1::Severity::Warning,
-        Severity::Info => v1::Severity::Info,
-    };
-    let acknowledgement = state.acknowledgement(&name);
+    let worsened = problems.worsened.get(&name).copied();
+    // The leader is about to withdraw an earlier one.
+    let acknowledgement = state.acknowledgement(&name).filter(|given| Some(given.at) > worsened);
     v1::ClusterProblem {
         name: format!("problems/{name}"),
         reason,
-        severity: severity.into(),
+        severity: write_severity(severity).into(),
         subject,
         part,
         profiles: profiles.iter().map(|profile| resource_name(ResourceKind::Profile, profile)).collect(),
@@ -96,7 +96,16 @@ fn write_problem(state: &State, problem: &ClusterProblem) -> v1::ClusterProblem 
         text,
         next_step,
         occurrences,
+        worsen_time: worsened.map(timestamp),
         acknowledged_by: acknowledgement.map(|given| given.actor.clone()).unwrap_or_default(),
         acknowledge_time: acknowledgement.map(|given| timestamp(given.at)),
+    }
+}
+
+pub fn write_severity(severity: Severity) -> v1::Severity {
+    match severity {
+        Severity::Critical => v1::Severity::Critical,
+        Severity::Warning => v1::Severity::Warning,
+        Severity::Info => v1::Severity::Info,
     }
 }

@@ -50,12 +50,16 @@ fn template(reason: Reason) -> Option<&'static str> {
         VolumeChanged => {
             "Map the previous volume again. If the new one is intended, run `twinrail profile accept-volume PROFILE MOUNT`."
         }
-        DiskStalled | DiskErrors => {
-            "Check that the array is healthy, and that it has the target, the LUNs and free space."
+        DiskErrors => {
+            "Check that the array is healthy, and has the LUNs and free space. Then use the disk: only successful I/O \
+             clears this."
         }
+        DiskStalled => "Check that the array is healthy, and that it has the target, the LUNs and free space.",
         ServiceFailed | CheckFailed => {
-            "Read the service's log on the server. If it does not recover, fix it and run `twinrail profile start NAME`."
+            "Read `twinrail profile logs NAME`. If the service does not recover, fix it and run `twinrail profile start NAME`."
         }
+        ApplicationRecovered => "Find the cause with `twinrail profile logs NAME`.",
+        FileSystemFull | FileSystemNearlyFull => "Delete files, or grow the LUN and its file system.",
         CheckUnusable => "Repair the application's `check` in the server's configuration, or install its program.",
         ProfileUnavailable => "Follow the progress with `twinrail profile show NAME`.",
         ApplicationStopped => "To start it, run `twinrail profile start NAME`.",

@@ -49,6 +49,10 @@ impl Disk {
         if now.since(self.last_progress) >= STALLED_AFTER {
             return Some(Cause::new(Reason::DiskStalled, "the array does not complete its SCSI commands"));
         }
+        if let Some(lun) = self.counters.failing_lun {
+            let text = format!("a read or write of LUN {lun} has failed, and none of its kind has succeeded since");
+            return Some(Cause::new(Reason::DiskErrors, text));
+        }
         let is_recent = now.since(self.last_error?) < ERRORS_COUNT_FOR;
         is_recent.then(|| Cause::new(Reason::DiskErrors, "reads or writes are failing"))
     }

@@ -6,6 +6,8 @@ use twinrail_proto::domain::{Adapter, Name, ProblemKey, Profile, Severity};
 use twinrail_proto::grpc::convert::adapter_name;
 use twinrail_proto::grpc::v1::Reason;
 
+use super::unobserved::Unobserved;
+
 /// The subject of a problem of the whole cluster.
 pub const CLUSTER: &str = "cluster";
 /// The adapters that one problem names. This bounds the size of the list; all profiles are named.
@@ -18,6 +20,8 @@ pub struct Finding {
     pub next_step: Option<String>,
     pub profiles: BTreeSet<Name>,
     pub adapters: BTreeSet<String>,
+    /// An operator has asked for the interruption, so its time does not count towards an outage.
+    pub is_planned: bool,
 }
 
 impl Finding {
@@ -39,6 +43,7 @@ pub struct Findings {
     causes: BTreeMap<ProblemKey, Finding>,
     /// The profiles whose outages were looked for although there is no quorum.
     pub checked_profiles: BTreeSet<Name>,
+    pub unobserved: Unobserved,
 }
 
 impl Findings {
@@ -86,6 +91,14 @@ impl Findings {
             let whole = self.add(key.severity, kept.0, kept.1, text);
             whole.profiles.extend(part.profiles);
             whole.adapters.extend(part.adapters);
+        }
+    }
+
+    /// Gives each finding a new severity. Of two findings that become equal, the formerly more severe one is kept.
+    pub fn reassess(&mut self, severity: impl Fn(&ProblemKey, &mut Finding) -> Severity) {
+        for (key, mut finding) in std::mem::take(&mut self.causes) {
+            let severity = severity(&key, &mut finding);
+            self.causes.entry(ProblemKey { severity, ..key }).or_insert(finding);
         }
     }
 

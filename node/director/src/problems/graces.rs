@@ -20,7 +20,7 @@ pub(super) fn check_without_quorum(state: &State, observed: &Observed, cause: &C
         match grace_left(found, observed) {
             Some(time) => {
                 left.push(time);
-                check_in_grace(found, observed, findings);
+                check_in_grace(state, found, observed, findings);
                 findings.checked_profiles.insert(found.value.name.clone());
             }
             None => stopped.push(found.value.name.clone()),

@@ -15,15 +15,18 @@ use twinrail_control::Now;
 use twinrail_failover::Moment;
 use twinrail_proto::domain::{ClusterProblem, Name, ProblemKey, Severity, UnixMillis};
 use twinrail_proto::grpc::v1::Reason;
+use twinrail_raft_store::state::State;
 use twinrail_raft_store::state::limits::{MAX_CLEARED_PROBLEMS, MAX_OPEN_PROBLEMS};
 
 use super::advice::next_step;
 use super::findings::{Finding, Findings};
+use super::key::{is_recorded, reason};
 use super::observed::printable;
+use super::spread::Spread;
 
 /// Failovers, elections and restarts of agents are over before this.
 pub const OPEN_AFTER: Duration = Duration::from_secs(3);
-/// The time that a start or a move may take before it counts as an outage.
+/// The time for which a profile may be unavailable without a known cause or a request.
 const UNAVAILABLE_AFTER: Duration = Duration::from_secs(10);
 /// Bridges the gaps in a fault that comes and goes.
 const CLEAR_AFTER: Duration = Duration::from_secs(5);
@@ -49,6 +52,8 @@ pub struct Problems {
     pub pending: Vec<(ProblemKey, UnixMillis, Duration)>,
     /// The number of open problems beyond the limit.
     pub omitted: usize,
+    /// When open problems last spread to another profile or adapter.
+    pub worsened: BTreeMap<Name, UnixMillis>,
 }
 
 impl Problems {
@@ -58,13 +63,17 @@ impl Problems {
         critical.filter(|problem| !self.recovering.contains(&problem.name))
     }
 
+    /// The problems that have spread since they were acknowledged.
+    pub fn beyond_acknowledgement(&self, state: &State) -> Vec<ClusterProblem> {
+        let has_spread = |ClusterProblem { name, .. }: &&ClusterProblem| {
+            self.worsened.get(name).zip(state.acknowledgement(name)).is_some_and(|(time, given)| given.at <= *time)
+        };
+        self.open.iter().filter(has_spread).map(ClusterProblem::abridged).collect()
+    }
+
     pub fn no_quorum(&self) -> Option<&ClusterProblem> {
         self.open.iter().find(|problem| reason(&problem.key) == Reason::NoQuorum)
     }
-}
-
-pub fn reason(key: &ProblemKey) -> Reason {
-    Reason::try_from(key.reason).unwrap_or(Reason::Unknown)
 }
 
 #[derive(Debug)]
@@ -73,6 +82,7 @@ pub struct List {
     /// Each open problem, with the time at which it was last found.
     open: BTreeMap<ProblemKey, (ClusterProblem, Now)>,
     cleared: Vec<ClusterProblem>,
+    spread: Spread,
     last_update: Moment,
     last_stored: Moment,
 }
@@ -96,6 +106,7 @@ impl List {
             last_update: now.moment,
             open,
             cleared: problems.cleared.clone(),
+            spread: Spread::new(problems.worsened.clone()),
             last_stored: now.moment,
         }
     }
@@ -119,8 +130,9 @@ impl List {
     /// Without a quorum, most things are not checked, so their problems stay open.
     pub fn update(&mut self, mut findings: Findings, has_quorum: bool, now: Now) -> Problems {
         let checked = std::mem::take(&mut findings.checked_profiles);
+        let unobserved = std::mem::take(&mut findings.unobserved);
         let findings = findings.into_causes();
-        self.note(findings.keys(), now);
+        self.note(&findings, now);
         let (symptoms, causes): (Vec<_>, Vec<_>) =
             findings.into_iter().partition(|(key, _)| reason(key) == Reason::ProfileUnavailable);
         for (key, finding) in causes {
@@ -129,11 +141,14 @@ impl List {
             }
         }
         self.add_unexplained(symptoms, now);
-        self.clear(now, |ClusterProblem { key, profiles, .. }| {
+        self.clear(now, |problem| {
+            let ClusterProblem { key, profiles, .. } = problem;
             let is_checked_outage =
                 key.severity == Severity::Critical && !profiles.is_empty() && profiles.is_subset(&checked);
-            has_quorum || key.subject.starts_with("directors/") || is_checked_outage
+            (has_quorum || key.subject.starts_with("directors/") || is_checked_outage) && !unobserved.hides(problem)
         });
+        let names: BTreeSet<&Name> = self.open.values().map(|(problem, _)| &problem.name).collect();
+        self.spread.forget(|name| names.contains(name), CLEAR_AFTER, now);
         self.cleared.sort_by_key(|problem| std::cmp::Reverse(problem.cleared));
         self.cleared.truncate(MAX_CLEARED_PROBLEMS);
         let recovering = self.open.values().filter(|(_, last_found)| last_found.moment != now.moment);
@@ -143,12 +158,14 @@ impl List {
             cleared: self.cleared.clone(),
             pending: self.pending().take(MAX_OPEN_PROBLEMS).collect(),
             omitted: self.open.len().saturating_sub(MAX_OPEN_PROBLEMS),
+            worsened: self.spread.times.clone(),
         }
     }
 
-    fn note<'a>(&mut self, found: impl Iterator<Item = &'a ProblemKey>, now: Now) {
+    fn note(&mut self, found: &BTreeMap<ProblemKey, Finding>, now: Now) {
         let interval = now.moment.since(std::mem::replace(&mut self.last_update, now.moment));
-        for key in found {
+        for (key, finding) in found {
+            let interval = if finding.is_planned { Duration::ZERO } else { interval };
             let sighting = match self.sightings.get(key) {
                 Some(earlier) => Sighting { last: now.moment, total: earlier.total + interval, ..*earlier },
                 None => Sighting { first: now.wall, last: now.moment, total: Duration::ZERO },
@@ -171,7 +188,7 @@ impl List {
         for (key, finding) in symptoms {
             let is_due =
                 self.sightings[&key].total >= UNAVAILABLE_AFTER || !finding.profiles.is_disjoint(&recently_down);
-            if is_due && finding.profiles.is_disjoint(&explained) {
+            if is_due && key.severity == Severity::Critical && finding.profiles.is_disjoint(&explained) {
                 self.keep_open(key, finding, now);
             }
         }
@@ -179,14 +196,18 @@ impl List {
 
     fn keep_open(&mut self, key: ProblemKey, finding: Finding, now: Now) {
         let known = self.open.remove(&key).map(|(problem, _)| problem);
+        let was_open = known.is_some();
         let earlier = known.unwrap_or_else(|| self.begin(&key, self.sightings[&key].first));
         let problem = ClusterProblem {
             text: printable(&finding.text),
             next_step: finding.next_step.unwrap_or_else(|| next_step(reason(&key), &key.subject)),
             profiles: finding.profiles,
             adapters: finding.adapters,
-            ..earlier
+            ..earlier.clone()
         };
+        if was_open || earlier.occurrences > 1 {
+            self.spread.compare(&earlier, &problem, now);
+        }
         // The cause had another severity until now.
         for severity in [Severity::Critical, Severity::Warning, Severity::Info] {
             self.close(&ProblemKey { severity, ..key.clone() });
@@ -287,19 +308,4 @@ fn delay(key: &ProblemKey) -> Duration {
         Reason::CheckFailed | Reason::DiskStalled | Reason::TaskFailed => Duration::ZERO,
         _ => OPEN_AFTER,
     }
-}
-
-/// Whether the problem follows from the replicated state alone. It cannot flap, and clears at once.
-fn is_recorded(key: &ProblemKey) -> bool {
-    use Reason::*;
-    matches!(
-        reason(key),
-        TaskFailed
-            | DirectorDrained
-            | ApplicationStopped
-            | Maintenance
-            | UpgradeUnfinalized
-            | NotBootstrapped
-            | NotJoined
-    )
 }

@@ -76,6 +76,11 @@ pub fn add_uplink<'f>(
 pub fn check_servers(state: &State, observed: &Observed, findings: &mut Findings) {
     for (name, server) in state.servers() {
         let subject = resource_name(ResourceKind::Server, name);
+        if server.value.maintenance {
+            let text = format!("server {name} is in maintenance, so the cluster does not choose it for a profile");
+            findings.add(Severity::Info, &subject, Reason::Maintenance, text).next_step =
+                Some(format!("To end it, run `twinrail server update {name} --no-maintenance`."));
+        }
         if let Some(report) = observed.servers.get(name) {
             add_all(&subject, &report.problems, findings);
             continue;

@@ -12,15 +12,20 @@ mod dependencies;
 pub mod disks;
 mod findings;
 mod graces;
+pub mod key;
 pub mod list;
 mod machines;
 pub mod observed;
 mod paths;
+mod planned;
 pub mod profiles;
 mod quality;
+pub mod restrictions;
+mod spread;
 pub mod tasks;
 #[cfg(test)]
-mod tests;
+pub mod tests;
+mod unobserved;
 
 use twinrail_proto::domain::Severity;
 use twinrail_proto::grpc::v1::Reason;
@@ -37,6 +42,7 @@ pub fn detect(state: &State, observed: &Observed) -> Findings {
     if let Some(cause) = &observed.no_quorum {
         graces::check_without_quorum(state, observed, cause, &mut findings);
         dependencies::check(state, observed, &mut findings);
+        planned::soften(state, observed, &mut findings);
         return findings;
     }
     machines::check_cluster(state, observed, &mut findings);
@@ -45,6 +51,9 @@ pub fn detect(state: &State, observed: &Observed) -> Findings {
     profiles::check(state, observed, &mut findings);
     graces::check_releases(state, observed, &mut findings);
     dependencies::check(state, observed, &mut findings);
+    restrictions::check(state, observed, &mut findings);
+    planned::soften(state, observed, &mut findings);
+    findings.unobserved = unobserved::Unobserved::find(state, observed);
     machines::merge_roles(state, &mut findings);
     for (id, task) in state.tasks().iter().filter(|(_, task)| tasks::needs_operator(state, task)) {
         let cause = task.failure().map_or("", |cause| &cause.text);

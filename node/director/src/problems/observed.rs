@@ -45,6 +45,8 @@ pub struct Observed {
     pub sessions: BTreeMap<AdapterId, Session>,
     /// The vHBAs whose commands fail or do not complete.
     pub failing_disks: BTreeMap<AdapterId, Cause>,
+    /// The vNICs whose restrictions are not known to let traffic pass.
+    pub restricted: BTreeMap<AdapterId, Verdict>,
     pub lan_faults: Vec<LanFault>,
     /// For each network that has an adapter without a home: the obstacle at each director.
     pub homeless: BTreeMap<ResourceKey, String>,
@@ -124,9 +126,20 @@ pub enum Application {
 
 /// The numbers of SCSI commands that have completed, and of requests that have failed, on the server.
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
 pub struct DiskCounters {
     pub completed: u64,
     pub errors: u64,
+    /// The first LUN that has not worked since a failure.
+    pub failing_lun: Option<u32>,
+}
+
+/// Whether a vNIC's restrictions let traffic pass.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+pub enum Verdict {
+    Undecided,
+    Passing,
+    Blocked,
 }
 
 /// A vHBA's session at its home.

@@ -12,15 +12,16 @@ use twinrail_raft_store::state::{State, Versioned};
 use super::findings::{CLUSTER, Finding, Findings, severity_of};
 use super::machines::add_uplink;
 use super::observed::{Application, Cause, LanFault, Observed, ProfileReport, report_of};
+use super::planned::is_under_way;
 use super::tasks::activity;
 
 pub(super) fn check(state: &State, observed: &Observed, findings: &mut Findings) {
     for found in state.profiles().values() {
         let profile = &found.value;
         let Some(binding) = &profile.binding else { continue };
-        let deployed = Deployed { profile, binding, observed };
+        let deployed = Deployed { state, profile, binding, observed };
         deployed.check_settings(findings);
-        deployed.check_successors(state, findings);
+        deployed.check_successors(findings);
         deployed.check_availability(report_of(&observed.servers, found), findings);
     }
     observed.lan_faults.iter().for_each(|fault| add_lan_fault(state, fault, findings));
@@ -28,10 +29,11 @@ pub(super) fn check(state: &State, observed: &Observed, findings: &mut Findings)
 }
 
 /// Finds the outages of a profile that is served without a quorum.
-pub(super) fn check_in_grace(found: &Versioned<Profile>, observed: &Observed, findings: &mut Findings) {
+pub(super) fn check_in_grace(state: &State, found: &Versioned<Profile>, observed: &Observed, findings: &mut Findings) {
     let profile = &found.value;
     if let Some(binding) = &profile.binding {
-        Deployed { profile, binding, observed }.check_availability(report_of(&observed.servers, found), findings);
+        Deployed { state, profile, binding, observed }
+            .check_availability(report_of(&observed.servers, found), findings);
     }
 }
 
@@ -53,6 +55,7 @@ pub fn network_of(adapter: &Adapter<'_>) -> ResourceKey {
 }
 
 struct Deployed<'a> {
+    state: &'a State,
     profile: &'a Profile,
     binding: &'a Binding,
     observed: &'a Observed,
@@ -89,11 +92,11 @@ impl Deployed<'_> {
         record.problem.as_ref().filter(|_| is_lost).map(|problem| write_move_problem(problem).into())
     }
 
-    fn check_successors(&self, state: &State, findings: &mut Findings) {
+    fn check_successors(&self, findings: &mut Findings) {
         for adapter in self.profile.adapters().filter(|adapter| adapter.home.fit_successors().next().is_none()) {
             let uplinks = match adapter.kind {
-                AdapterKind::Vnic => state.lans().get(adapter.network).map(|lan| lan.value.uplinks.len()),
-                AdapterKind::Vhba => state.sans().get(adapter.network).map(|san| san.value.directors().count()),
+                AdapterKind::Vnic => self.state.lans().get(adapter.network).map(|lan| lan.value.uplinks.len()),
+                AdapterKind::Vhba => self.state.sans().get(adapter.network).map(|san| san.value.directors().count()),
             };
             if uplinks > Some(1) && self.is_served(&adapter) {
                 let text = "adapters cannot fail over, because no other director is able to serve them";
@@ -115,7 +118,11 @@ impl Deployed<'_> {
         let activity = activity(self.binding, report);
         if let Some(activity) = activity.filter(|_| !report.is_some_and(ProfileReport::waits_for_profile)) {
             let text = format!("profile {} is not available yet: {activity}", self.profile.name);
-            findings.add(Critical, &self.subject(), Reason::ProfileUnavailable, text).affects(self.profile);
+            findings
+                .add(Critical, &self.subject(), Reason::ProfileUnavailable, text)
+                .affects(self.profile)
+                .is_planned =
+                report.is_some_and(|report| is_under_way(self.state, self.profile, report, self.observed.now));
         }
     }
 
@@ -130,21 +137,28 @@ impl Deployed<'_> {
                 is_explained = true;
             }
         }
-        if is_explained || report.waits_for_profile() {
-            return;
-        }
+        is_explained |= report.waits_for_profile();
         let place = || format!("profile {} on server {}", self.profile.name, self.binding.server);
-        if let Application::Failed { cause, gave_up } = &report.application {
+        if let Application::Failed { cause, gave_up } = &report.application
+            && !is_explained
+        {
             let outlook = gave_up.as_ref().map(|outlook| format!(" ({})", outlook.text)).unwrap_or_default();
             let text = format!("{} has failed{outlook}: {}", place(), cause.text);
             findings.add(Critical, &self.subject(), cause.reason(), text).affects(self.profile);
         }
         // A service fails its check until it has started. `ProfileUnavailable` reports that time if it is long.
         let is_busy = matches!(report.application, Application::Busy { .. });
-        for warning in report.warnings.iter().filter(|warning| !is_busy || warning.reason() != Reason::CheckFailed) {
+        let is_own_cause = |warning: &&Cause| match warning.reason() {
+            Reason::CheckFailed => !is_explained && !is_busy,
+            Reason::LunUnusable => !is_explained,
+            _ => true,
+        };
+        for warning in report.warnings.iter().filter(is_own_cause) {
             // The agent tolerates a few failed checks before it acts, but the service's clients already see them.
-            let severity =
-                if warning.reason() == Reason::CheckFailed { Critical } else { severity_of(warning.reason()) };
+            let severity = match warning.reason() {
+                Reason::CheckFailed | Reason::FileSystemFull => Critical,
+                reason => severity_of(reason),
+            };
             let text = format!("{}: {}", place(), warning.text);
             findings.add(severity, &self.subject(), warning.reason(), text).affects(self.profile);
         }

@@ -8,7 +8,7 @@ use twinrail_proto::grpc::convert::write_move_problem;
 use twinrail_proto::grpc::v1::{Reason, TaskAction};
 use twinrail_raft_store::state::State;
 
-use super::observed::{Application, Cause, ProfileReport};
+use super::observed::{Application, Cause, Observed, ProfileReport, report_of};
 
 /// How long a profile may wait on its new server for the agent or a device. The server limits a service's start itself.
 const ARRIVAL_TIMEOUT: Duration = Duration::from_secs(60);
@@ -56,15 +56,37 @@ pub fn summary(goal: &Goal) -> String {
 
 /// Whether a failed task has left its work undone. If the profile has arrived, its own problems say the rest.
 pub(super) fn needs_operator(state: &State, task: &Task) -> bool {
-    let is_undone = match &task.goal {
+    task.is_open_failure() && task.parent.is_none() && is_undone(state, &task.goal)
+}
+
+/// The failed tasks whose goals have been reached after all, such as a deployment whose disk was then formatted.
+pub fn reached_late(state: &State, observed: &Observed) -> Vec<Revision> {
+    let is_reached = |id, goal: &Goal| match goal {
+        Goal::Deploy { profile, .. } | Goal::Move { profile, .. } => {
+            state.profiles().get(profile).is_some_and(|found| {
+                of_profile(goal, &found.value, report_of(&observed.servers, found), Duration::ZERO)
+                    == Progress::Succeeded
+            })
+        }
+        Goal::Evacuate { .. } | Goal::Refill { .. } => {
+            !is_undone(state, goal) && !state.parts_of(id).any(Task::is_open)
+        }
+        // Only a new task can reach these.
+        Goal::Undeploy { .. } | Goal::Drain { .. } | Goal::Upgrade(_) => false,
+    };
+    let failed = state.tasks().iter().filter(|(_, task)| task.is_open_failure());
+    failed.filter(|(id, task)| is_reached(**id, &task.goal)).map(|(id, _)| *id).collect()
+}
+
+fn is_undone(state: &State, goal: &Goal) -> bool {
+    match goal {
         Goal::Evacuate { server, to: _ } => state.profiles_on(server).next().is_some(),
         Goal::Refill { server } => {
             let bindings = state.profiles().values().filter_map(|profile| profile.value.binding.as_ref());
             bindings.flat_map(Binding::origins).any(|origin| origin == server)
         }
         goal => !has_arrived(state, goal),
-    };
-    task.failure().is_some() && !task.dismissed && task.parent.is_none() && is_undone
+    }
 }
 
 fn binding_of<'s>(state: &'s State, goal: &Goal) -> Option<&'s Binding> {

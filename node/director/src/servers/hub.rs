@@ -254,6 +254,13 @@ impl AgentHub {
         self.update(server, session, |agent| _ = agent.awaited.remove(&result.number).map(|it| it.send(result)));
     }
 
+    /// The vHBAs whose commands wait on their servers, because no director accepts them.
+    pub fn held_vhbas(&self) -> BTreeSet<AdapterId> {
+        let agents = self.agents.lock();
+        let vhbas = agents.values().flat_map(|agent| &agent.vhbas);
+        vhbas.filter(|(_, report)| report.path.held > 0).map(|(id, _)| *id).collect()
+    }
+
     /// What the server's agent said of this vHBA.
     pub fn vhba(&self, server: &Name, adapter: AdapterId) -> Option<VhbaReport> {
         self.agents.lock().get(server)?.vhbas.get(&adapter).cloned()

@@ -65,11 +65,21 @@ fn why_not_replaced(core: &Core, state: &State, profile: &Profile, server: &Name
 /// A server is not trusted to write to the operator's terminal.
 fn printable(mut status: ApplicationStatus) -> ApplicationStatus {
     let clean = |text: &mut String| *text = text.replace(char::is_control, "?");
-    let ApplicationStatus { state: _, steps, mount_directory, restarts: _, recovery_problem, warnings } = &mut status;
+    let ApplicationStatus {
+        state: _,
+        steps,
+        mount_directory,
+        restarts: _,
+        recovery_problem,
+        warnings,
+        check: _,
+        last_failure,
+        last_failure_time: _,
+    } = &mut status;
     clean(mount_directory);
     steps.iter_mut().for_each(|step| clean(&mut step.name));
     let problems = steps.iter_mut().flat_map(|step| &mut step.problem).chain(recovery_problem).chain(warnings);
-    problems.for_each(|problem| clean(&mut problem.text));
+    problems.chain(last_failure).for_each(|problem| clean(&mut problem.text));
     status
 }
 

@@ -14,3 +14,4 @@ mod home;
 pub mod meter;
 mod ranking;
 pub mod sample;
+mod stalls;

@@ -7,7 +7,9 @@ use std::time::Duration;
 
 use tokio::task::spawn_blocking;
 use tokio::time::sleep;
-use twinrail_datapath::{Nanos, device_of_address, interface_index, link_speed, link_traffic, monotonic_ns};
+use twinrail_datapath::{
+    AdapterCounters, Nanos, device_of_address, interface_index, link_speed, link_traffic, monotonic_ns,
+};
 use twinrail_proto::domain::{AdapterId, Rail, ResourceKind};
 use twinrail_proto::grpc::convert::{resource_name, write_rail};
 use twinrail_proto::grpc::v1::PortTraffic;
@@ -15,15 +17,25 @@ use twinrail_raft_store::state::Link;
 
 use super::history::{Reading, Recorder};
 use super::meter::Meter;
+use super::stalls::Stalls;
 use crate::core::{Core, SharedCore, unix_millis};
+use crate::problems::restrictions::{Counts, DropWatch};
 
 const INTERVAL: Duration = Duration::from_secs(1);
+/// Restrictions are judged only in one of this number of intervals, because each rule has its own counter to read.
+const JUDGE_DROPS_EVERY: u64 = 3;
 
 pub(crate) async fn sample_adapters(core: SharedCore) {
     let mut meter = Meter::new();
     let mut recorder = Recorder::default();
-    loop {
-        let readings = read_adapters(&core);
+    let mut stalls = Stalls::default();
+    let mut drops = DropWatch::default();
+    for round in 0_u64.. {
+        let vnics = core.frames.counters().adapters;
+        let readings = read_adapters(&core, &vnics, &mut stalls);
+        if round % JUDGE_DROPS_EVERY == 0 {
+            judge_drops(&core, &vnics, &mut drops);
+        }
         let rates = meter.update(readings.iter().map(|(id, at, reading)| (*id, *at, reading.bytes)));
         *core.rates.adapters.lock() = Arc::new(rates);
         let readings = readings.into_iter().map(|(id, _, reading)| (id, reading));
@@ -40,14 +52,36 @@ pub(super) fn until_next(period: Duration) -> Duration {
     period - Duration::from_millis(unix_millis() % period.as_millis() as u64)
 }
 
-fn read_adapters(core: &Core) -> Vec<(AdapterId, Nanos, Reading)> {
+fn judge_drops(core: &Core, vnics: &BTreeMap<AdapterId, AdapterCounters>, watch: &mut DropWatch) {
+    // A successor has the filter too, but no traffic.
+    let is_home =
+        |id| core.state.read().adapter(id).is_some_and(|(_, vnic)| vnic.home.director.as_ref() == Some(&core.own));
+    let read = |(id, counters): (&AdapterId, _)| {
+        let (filter, matches) = core.frames.rule_matches(*id)?;
+        let counts = Counts::of(&filter, &matches, counters);
+        Some((*id, filter, counts))
+    };
+    let verdicts = watch.update(vnics.iter().filter(|(id, _)| is_home(**id)).filter_map(read));
+    *core.monitor.restricted.lock() = verdicts;
+}
+
+fn read_adapters(
+    core: &Core,
+    vnics: &BTreeMap<AdapterId, AdapterCounters>,
+    stalls: &mut Stalls,
+) -> Vec<(AdapterId, Nanos, Reading)> {
     let now = monotonic_ns();
-    let vnics = core.frames.counters().adapters.into_iter().map(|(id, counters)| {
+    let vnics = vnics.iter().map(|(&id, counters)| {
         (id, now, Reading { bytes: [counters.from_server.bytes, counters.to_server.bytes], ..Reading::default() })
     });
-    let vhbas = core.vhbas.shared.counters().into_iter().map(|(id, at, counters)| {
+    let vhbas = core.vhbas.shared.counters();
+    let held = core.agents.held_vhbas();
+    let waiting = vhbas.iter().filter(|(id, ..)| held.contains(id) || core.vhbas.shared.has_waiting_commands(*id));
+    let stalls = stalls.update(waiting.map(|(id, at, counters)| (*id, counters.completed, *at)));
+    let vhbas = vhbas.into_iter().map(|(id, at, counters)| {
         let bytes = [counters.written_octets, counters.read_octets];
-        (id, at, Reading { bytes, commands: counters.completed, latency_us: counters.latency_us })
+        let stall_ms = stalls.get(&id).copied().unwrap_or(0);
+        (id, at, Reading { bytes, commands: counters.completed, latency_us: counters.latency_us, stall_ms })
     });
     vnics.chain(vhbas).collect()
 }

@@ -187,6 +187,10 @@ impl SharedStatus {
         self.facts.lock().iter().map(|(&id, (at, facts))| (id, *at, facts.counters)).collect()
     }
 
+    pub fn has_waiting_commands(&self, adapter: AdapterId) -> bool {
+        self.facts.lock().get(&adapter).is_some_and(|(_, facts)| facts.held + facts.in_flight > 0)
+    }
+
     /// None: this director is not its home.
     pub fn facts_of(&self, adapter: AdapterId) -> Option<Facts> {
         self.facts.lock().get(&adapter).map(|(_, it)| it.clone())

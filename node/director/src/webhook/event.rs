@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 use twinrail_proto::domain::{FailoverCause, FailoverReceipt, Name};
 use twinrail_proto::grpc::convert::{Stamp, timestamp, write_failover};
 use twinrail_proto::grpc::json::to_json;
-use twinrail_proto::grpc::v1::{ClusterProblem, Failover, Reason};
+use twinrail_proto::grpc::v1::{ClusterProblem, Failover, Reason, Severity};
 use twinrail_raft_store::state::Versioned;
 
 use crate::traffic::failovers::describe;
@@ -47,6 +47,28 @@ impl Event {
         };
         let time = problem.clear_time.or(problem.start_time).unwrap_or_default();
         Self { id: format!("{occurrence}/{kind}"), kind, time, text, detail: Detail::Problem(abridged.into()) }
+    }
+
+    /// The problem has spread to another profile or adapter.
+    pub fn of_worsening(occurrence: &str, problem: &ClusterProblem) -> Self {
+        let kind = "problem.worsened";
+        let time = problem.worsen_time.unwrap_or_default();
+        let opened = Self::of_problem(occurrence, problem);
+        Self {
+            id: format!("{occurrence}/{time}/{kind}"),
+            kind,
+            time,
+            text: format!("WORSENED {}", opened.text),
+            ..opened
+        }
+    }
+
+    /// An outage that accompanies a failover or takeover has its own problem.
+    pub fn severity(&self) -> Severity {
+        match &self.detail {
+            Detail::Problem(problem) => problem.severity(),
+            Detail::Failover(_) => Severity::Warning,
+        }
     }
 
     /// None: an operator asked for the change.

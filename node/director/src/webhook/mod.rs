@@ -22,6 +22,7 @@ use self::event::Event;
 pub use self::event::affected;
 use self::outbox::{Outbox, REPLAY_WINDOW};
 use super::core::{Core, SharedCore};
+use super::monitor::write_severity;
 use super::traffic::failovers::NewReceipts;
 
 /// The list of problems changes at this interval.
@@ -30,7 +31,7 @@ const INTERVAL: Duration = Duration::from_secs(1);
 const MAX_RETRY_PAUSE: Duration = Duration::from_secs(30);
 
 pub(crate) async fn notify(core: SharedCore, config: WebhookConfig) {
-    let outbox = Mutex::new(Outbox::default());
+    let outbox = Mutex::new(Outbox::new(config.min_severity.map(write_severity).unwrap_or_default()));
     tokio::join!(observe(&core, &outbox), deliver(&core, &config, &outbox));
 }
 

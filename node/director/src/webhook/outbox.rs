@@ -8,7 +8,7 @@ use std::time::Duration;
 use twinrail_control::Now;
 use twinrail_failover::Moment;
 use twinrail_proto::grpc::convert::timestamp;
-use twinrail_proto::grpc::v1::{ClusterProblem, ProblemList, Reason};
+use twinrail_proto::grpc::v1::{ClusterProblem, ProblemList, Reason, Severity};
 
 use super::event::{Event, is_local};
 
@@ -23,6 +23,7 @@ const MAX_QUEUED: usize = 2000;
 pub struct Outbox {
     /// Why the last delivery failed.
     pub last_error: Option<String>,
+    min_severity: Severity,
     /// By occurrence.
     open: BTreeMap<String, ClusterProblem>,
     queue: VecDeque<(Moment, Event)>,
@@ -33,6 +34,10 @@ pub struct Outbox {
 }
 
 impl Outbox {
+    pub fn new(min_severity: Severity) -> Self {
+        Self { min_severity, ..Self::default() }
+    }
+
     /// `list` includes the cleared problems.
     pub fn observe(&mut self, list: &ProblemList, is_leading: bool, now: Now) {
         self.is_leading = is_leading;
@@ -60,8 +65,12 @@ impl Outbox {
         for problem in list.problems.iter().filter(is_open) {
             // The number of the occurrence would repeat if all directors restarted before it was stored.
             let occurrence = format!("{}/{}", problem.name, problem.start_time.unwrap_or_default().seconds);
-            if ended.remove(&occurrence).is_none() {
-                opened.push(Event::of_problem(&occurrence, problem));
+            match ended.remove(&occurrence) {
+                None => opened.push(Event::of_problem(&occurrence, problem)),
+                Some(known) if problem.worsen_time.is_some() && problem.worsen_time != known.worsen_time => {
+                    opened.push(Event::of_worsening(&occurrence, problem));
+                }
+                Some(_) => {}
             }
             self.open.insert(occurrence, problem.clone());
         }
@@ -76,6 +85,9 @@ impl Outbox {
     }
 
     pub fn push(&mut self, event: Event, now: Moment) {
+        if event.severity() < self.min_severity {
+            return;
+        }
         if self.queue.len() == MAX_QUEUED {
             self.queue.pop_front();
             self.dropped += 1;
@@ -170,6 +182,23 @@ mod tests {
         assert_eq!(step(outbox, 5, Isolated, &[NoQuorum, RailDown]), "NoQuorum/1/problem.opened");
         assert_eq!(step(outbox, 900, Follower, &[NoQuorum, NoHome]), "NoQuorum/1/problem.cleared");
         assert_eq!(step(outbox, 901, Leader, &[NoHome]), "NoHome/1/problem.opened");
+    }
+
+    #[test]
+    fn each_spread_is_one_event_if_the_problem_is_severe_enough() {
+        for (severity, expected) in
+            [(Severity::Warning, &["opened", "worsened", "worsened"][..]), (Severity::Info, &[])]
+        {
+            let mut outbox = Outbox::new(Severity::Warning);
+            for worsened in [None, Some(5), Some(5), Some(9)] {
+                let worsen_time = worsened.map(timestamp);
+                let problems = vec![ClusterProblem { severity: severity.into(), worsen_time, ..Default::default() }];
+                outbox.observe(&ProblemList { problems, ..Default::default() }, true, Now { moment: at(0), wall: 0 });
+            }
+            let mut ids: Vec<&str> = outbox.queue.iter().map(|(_, event)| event.id.as_str()).collect();
+            ids.dedup();
+            assert_eq!(Vec::from_iter(ids.iter().filter_map(|id| id.rsplit('.').next())), expected);
+        }
     }
 
     #[test]

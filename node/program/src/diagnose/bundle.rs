@@ -7,9 +7,10 @@ use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
+use clap::Subcommand;
 use flate2::Compression;
 use flate2::write::GzEncoder;
-use twinrail_cli::Options;
+use twinrail_cli::{Client, Options};
 use twinrail_common::config;
 use twinrail_common::process::version;
 
@@ -32,8 +33,6 @@ const SYSTEM: [(&str, &str); 12] = [
     ("block-devices", "lsblk"),
     ("disk-usage", "df --local"),
 ];
-const LISTS: [&str; 11] =
-    ["director", "server", "lan", "san", "pool", "qos", "template", "profile", "user", "failover", "task"];
 const METRICS_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// A file name, with the file's content or the reason why it is missing.
@@ -89,12 +88,23 @@ fn cluster(options: &Options) -> io::Result<Vec<Entry>> {
     };
     let mut entries = vec![ask("cluster show"), ask("server status")];
     if entries[0].1.is_ok() {
-        entries.extend(["cluster paths", "cluster audit --limit=1000", "top", "problem list"].map(ask));
-        entries.extend(LISTS.map(|it| ask(&format!("{it} list"))));
+        entries.extend(
+            ["cluster paths", "cluster audit --limit=1000", "top", "problem list --all", "server list-waiting"]
+                .map(ask),
+        );
+        entries.extend(listed_nouns().iter().map(|noun| ask(&format!("{noun} list"))));
     } else {
         eprintln!("note: the cluster's status cannot be read here; also run this command on a director");
     }
     Ok(entries)
+}
+
+/// Every command with a `list`, so that no kind of resource is forgotten. Problems are listed with their history.
+fn listed_nouns() -> Vec<String> {
+    let client = Client::augment_subcommands(clap::Command::new("twinrail"));
+    let nouns =
+        client.get_subcommands().filter(|noun| noun.find_subcommand("list").is_some()).map(clap::Command::get_name);
+    nouns.chain(["director", "server"]).filter(|noun| *noun != "problem").map(str::to_owned).collect()
 }
 
 /// Comments and unknown keys may hold anything, so only the values of a valid file are included.

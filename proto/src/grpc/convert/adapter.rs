@@ -86,6 +86,7 @@ pub fn vhba_like(template: v1::VhbaTemplate, wwn_source: Option<v1::vhba::WwnSou
         session: None,
         luns: Vec::new(),
         path: None,
+        initiator_name: String::new(),
     }
 }
 

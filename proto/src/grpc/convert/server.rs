@@ -23,6 +23,7 @@ pub fn write_server(server: &Server, stamp: Stamp) -> v1::Server {
         description,
         shared_spare,
         evacuated,
+        maintenance,
     } = server;
     v1::Server {
         name: resource_name(ResourceKind::Server, name),
@@ -48,6 +49,7 @@ pub fn write_server(server: &Server, stamp: Stamp) -> v1::Server {
         description: description.to_string(),
         shared_spare: *shared_spare,
         evacuated: *evacuated && *shared_spare,
+        maintenance: *maintenance,
         memory_bytes: 0,
         declared_memory_bytes: 0,
     }
@@ -78,6 +80,7 @@ pub fn read_server(message: v1::Server, name: Name, at: &Path<'_>, problems: &mu
         description,
         shared_spare,
         evacuated: _,
+        maintenance,
         memory_bytes: _,
         declared_memory_bytes: _,
     } = message;
@@ -104,6 +107,7 @@ pub fn read_server(message: v1::Server, name: Name, at: &Path<'_>, problems: &mu
         description: description?,
         shared_spare,
         evacuated: false,
+        maintenance,
     })
 }
 

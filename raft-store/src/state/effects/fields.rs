@@ -1,4 +1,6 @@
 //! The fields of each resource and adapter, formatted for display.
+//!
+//! The audit trail stores the names of changed fields, so renaming a field needs a new rules level.
 
 use std::collections::BTreeMap;
 
@@ -71,12 +73,14 @@ impl Described for Server {
             description,
             shared_spare,
             evacuated,
+            maintenance,
         } = self;
         let mut fields = Vec::from_iter(optional("machine_id", machine_id));
         fields.extend(rails.iter().flat_map(rail_fields));
         fields.extend([field("spare", spare), field("max_adapters", max_adapters)]);
         fields.extend(shared_spare.then(|| field("shared_spare", true)));
         fields.extend((*shared_spare && *evacuated).then(|| field("evacuated", true)));
+        fields.extend(maintenance.then(|| field("maintenance", true)));
         fields.extend(forgotten_machines.iter().map(|it| field(format!("forgotten_machines[{it}]"), "yes")));
         fields.extend(optional("renamed_from", renamed_from));
         fields.extend(optional("key", key));

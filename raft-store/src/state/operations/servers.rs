@@ -156,6 +156,7 @@ fn unknown(name: Name) -> Server {
         description: Default::default(),
         shared_spare: false,
         evacuated: false,
+        maintenance: false,
     }
 }
 

@@ -64,9 +64,9 @@ levels! {
     Server {
         Self {
             name: _, machine_id: _, rails, spare: _, max_adapters: _, forgotten_machines, renamed_from, key, labels,
-            rail_mbps, description, shared_spare, evacuated,
+            rail_mbps, description, shared_spare, evacuated, maintenance,
         } => highest([
-            Vocabulary::RELEASE_0_5.when(*shared_spare || *evacuated),
+            Vocabulary::RELEASE_0_5.when(*shared_spare || *evacuated || *maintenance),
             description.level(),
             rails.level(),
             Vocabulary::TAKES_BACK.when(!forgotten_machines.is_empty()),
@@ -288,7 +288,7 @@ levels! {
     Severity { Self::Critical | Self::Warning | Self::Info => RELEASE_0_4 }
     TaskChange {
         Self::BeginEvacuation { server: _, to: _, parts: _ } | Self::CancelUpgrade | Self::Dismiss(_) => RELEASE_0_4,
-        Self::BeginRefill { server: _, parts: _ } => Vocabulary::RELEASE_0_5,
+        Self::BeginRefill { server: _, parts: _ } | Self::GoalsReached(_) => Vocabulary::RELEASE_0_5,
         Self::BeginUpgrade(upgrade) | Self::AdvanceUpgrade { task: _, upgrade } => upgrade.level(),
         Self::Finish(results) => RELEASE_0_4.max(highest(results.iter().map(|(_, cause)| cause.level()))),
     }

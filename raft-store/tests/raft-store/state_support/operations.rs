@@ -297,6 +297,7 @@ fn server(words: &mut Line<'_>) -> Server {
         spare: words.flag("spare"),
         shared_spare: words.flag("shared"),
         evacuated: false,
+        maintenance: false,
         max_adapters: words.number("max").unwrap_or(256) as u32,
         forgotten_machines: Vec::new(),
         key: None,

@@ -154,6 +154,7 @@ fn create_server(name: &Name) -> Command {
         max_adapters: 8,
         shared_spare: false,
         evacuated: false,
+        maintenance: false,
         forgotten_machines: Vec::new(),
         key: None,
         renamed_from: None,

@@ -122,6 +122,7 @@ fn server(number: u8, name: &Name, params: &Params) -> Server {
         spare: number >= params.ordinary_servers(),
         shared_spare: params.compact,
         evacuated: false,
+        maintenance: false,
         max_adapters: 64,
         forgotten_machines,
         renamed_from,

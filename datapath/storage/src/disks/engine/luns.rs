@@ -169,7 +169,11 @@ impl<T> Engine<T> {
         let absent = self.disks.keys().filter(|it| !units.contains_key(it) && is_served(&self.mask, **it));
         let absent = absent.map(|&lun| (lun, self.lacking.get(&lun).copied().unwrap_or(now)));
         self.lacking = absent.filter(|(lun, since)| now - since < self.wait_for_absent(*lun)).collect();
-        self.disks.retain(|lun, _| units.contains_key(lun) || self.lacking.contains_key(lun));
+        for (lun, _) in self.disks.extract_if(.., |lun, _| !units.contains_key(lun) && !self.lacking.contains_key(lun))
+        {
+            self.failures.on_removal(lun);
+        }
+        self.failures.retain(|lun| is_served(&self.mask, lun));
         for (_, disk) in self.disks.iter_mut().filter(|(lun, _)| self.lacking.contains_key(lun)) {
             disk.suspend(Outage::Missing, "the SAN no longer presents it, so its I/O waits".to_owned(), now);
         }

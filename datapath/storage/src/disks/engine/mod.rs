@@ -1,5 +1,6 @@
 //! The engine of one vHBA's disks, without sockets or threads. It turns requests into commands and handles responses.
 
+mod failures;
 mod luns;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -78,6 +79,7 @@ pub(super) struct Engine<T> {
     closed_since: Option<Nanos>,
     refusal: String,
     counts: Counts,
+    failures: failures::Failures,
     requested: Requested,
     /// Present while the vHBA is prepared for a live move.
     probes: Option<Probes<T>>,
@@ -120,6 +122,7 @@ impl<T> Engine<T> {
             closed_since: None,
             refusal: String::new(),
             counts: Counts::default(),
+            failures: Default::default(),
             requested: Requested::default(),
             probes: None,
             changed: true,
@@ -139,10 +142,16 @@ impl<T> Engine<T> {
         if self.requested.write {
             self.set_prepared(false, now);
         }
+        let is_write = matches!(request, Request::Write { .. }) && is_served(&self.mask, lun);
+        if is_write {
+            self.failures.on_write_request(lun);
+        }
         if let Some(probes) = self.probes.as_mut().filter(|_| is_probe(&request)) {
             probes.0.push_back(Probe { lun, generation, request, token, came: now });
         } else if let Some(disk) = self.disks.get_mut(&lun).filter(|it| it.generation == generation) {
             disk.submit(request, token, now);
+        } else if is_write && !self.disks.contains_key(&lun) {
+            self.changed |= self.failures.on_error(lun);
         }
     }
 
@@ -206,12 +215,14 @@ impl<T> Engine<T> {
         if is_new_session {
             self.doubt(now);
         }
-        for Disk { passthrough, unit, .. } in self.disks.values_mut() {
+        for (&lun, Disk { passthrough, unit, .. }) in &mut self.disks {
             if is_new_session && self.scsi_disks {
                 passthrough.on_new_session();
             }
             initiator.withhold_replays(unit.facts.lun, true);
-            self.counts.errors += passthrough.expire(&self.away, now);
+            let expired = passthrough.expire(&self.away, now);
+            self.counts.errors += expired;
+            self.changed |= expired > 0 && self.failures.on_error(lun);
         }
         self.begin_discovery(now);
         self.ask(initiator, now);
@@ -249,10 +260,14 @@ impl<T> Engine<T> {
     /// Ends requests that have waited for too long. Their tokens with errors, and those that the units have answered.
     pub fn next_finished(&mut self, now: Nanos) -> Option<(T, Result<Bytes, Errno>)> {
         let away = self.away;
-        let finished = self.disks.values_mut().find_map(|it| {
-            it.give_up(&away, now);
+        let finished = self.disks.iter_mut().find_map(|(&lun, disk)| {
+            disk.give_up(&away, now);
             let expired = |disk: &mut Disk<T>| disk.expired(&away, now).map(|token| (token, Err(Errno::Io)));
-            it.translator.next_finished().or_else(|| expired(it))
+            let (token, result) = disk.translator.next_finished().or_else(|| expired(disk))?;
+            if matches!(result, Err(Errno::Io | Errno::NoSpace)) {
+                self.changed |= self.failures.on_error(lun);
+            }
+            Some((token, result))
         });
         // A client whose fast zeroing is declined writes the zeros itself.
         self.counts.errors += u64::from(matches!(finished, Some((_, Err(errno))) if errno != Errno::NotSupported));
@@ -304,6 +319,7 @@ impl<T> Engine<T> {
             refusal: self.refusal.clone(),
             problem: self.problem.clone(),
             requested: self.requested,
+            failing_luns: self.failures.luns(),
             ..Path::default()
         }
     }
@@ -408,7 +424,7 @@ impl<T> Engine<T> {
                 let is_returned =
                     *response == not_replayed() || response.sense_code() == Some(SenseCode::LUN_NOT_SUPPORTED);
                 if !is_returned {
-                    self.count(response, reads, writes);
+                    self.count(lun, response, reads, writes);
                 }
                 let Some(disk) = self.disks.get_mut(&lun).filter(|it| it.generation == generation) else { return };
                 disk.bytes_in_flight -= reads + writes;
@@ -430,8 +446,11 @@ impl<T> Engine<T> {
         }
     }
 
-    fn count(&mut self, response: &Response, reads: u64, writes: u64) {
+    fn count(&mut self, lun: u16, response: &Response, reads: u64, writes: u64) {
         self.counts.commands += 1;
+        if reads + writes > 0 {
+            self.changed |= self.failures.on_response(lun, writes > 0, response.is_good());
+        }
         if response.is_good() {
             self.counts.read_octets += reads;
             self.counts.written_octets += writes;

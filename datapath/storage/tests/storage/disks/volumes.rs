@@ -36,6 +36,20 @@ fn a_write_waits_for_its_own_volume_and_reaches_no_other() {
     });
 }
 
+#[test]
+fn a_lun_that_is_deleted_under_a_write_stays_reported_until_it_is_masked() {
+    let mut world = World::new(11, &[(0, "first", SIZE), (1, "own", SIZE)]);
+    let vhba = world.vhba_at(1);
+    let served = world.serve(&vhba, 1);
+    present(&world, None);
+    vhba.rescan();
+    until("the removal of the disk", || (!vhba.disks().contains_key(&1)).then_some(()));
+    assert!(!begin_write(&vhba, &served, false).recv_timeout(Duration::from_secs(20)).unwrap());
+    until("the report", || vhba.path().failing_luns.contains(&1).then_some(()));
+    vhba.set_mask([0].into());
+    until("the end of the report", || vhba.path().failing_luns.is_empty().then_some(()));
+}
+
 fn restart_under_a_write(number: u8, change: Change, is_scsi: bool) {
     let mut world = World::new(number, &[(0, "first", SIZE), (1, "own", SIZE), (2, "other", SIZE)]);
     world.scsi_disks = is_scsi;

@@ -259,6 +259,7 @@ impl Vhba {
 
     pub fn describe(vhba: &v1::Vhba, pools: &BTreeMap<Name, Pool>) -> Result<Self, Failure> {
         let v1::Vhba {
+            initiator_name: _,
             name: _,
             adapter_id: _,
             wwpn,

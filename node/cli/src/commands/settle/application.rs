@@ -238,7 +238,7 @@ mod tests {
 
     #[test]
     fn a_deployment_ignores_old_moves_and_fails_with_its_step() {
-        let at = |state| to_s2(Change::Deployment, &profile("s2", state, Some((1, MoveState::Failed))));
+        let at = |state| to_s2(Change::Deployment { task: None }, &profile("s2", state, Some((1, MoveState::Failed))));
         assert_eq!(at(Running), Progress::There);
         let Progress::Failed(text) = at(Failed) else { panic!("{:?}", at(Failed)) };
         assert!(text.contains("(step start): port 80 is in use\nThe profile stays deployed"), "{text}");
@@ -263,7 +263,7 @@ mod tests {
         let own = to_s2(Change::Release { earlier: None }, &automatic("s1>s2", MoveState::Failed));
         assert!(matches!(own, Progress::Missing(_)));
         let leaving = automatic("s1>s2", MoveState::InProgress);
-        let deployment = Change::Deployment.progress(&leaving, &Goal::On("servers/s1".into()));
+        let deployment = Change::Deployment { task: None }.progress(&leaving, &Goal::On("servers/s1".into()));
         assert!(matches!(deployment, Progress::Failed(text) if text.contains("moving profile web-1 to server s2")));
     }
 

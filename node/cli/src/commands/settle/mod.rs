@@ -3,6 +3,7 @@
 
 mod application;
 mod deadline;
+mod deployment;
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -102,7 +103,10 @@ enum Progress {
 /// What a command has changed.
 #[derive(Clone, Copy, Debug)]
 pub enum Change<'a> {
-    Deployment,
+    /// A cluster has no tasks until its upgrade to 0.4 is finalised.
+    Deployment {
+        task: Option<&'a str>,
+    },
     /// A move or undeployment. `earlier` is when the previous move began, whose record the profile may still have.
     Release {
         earlier: Option<Timestamp>,
@@ -197,15 +201,25 @@ pub(crate) async fn settle_until(
 ) -> Result<v1::Profile, Failure> {
     let (start, mut sure, mut reported) = (Instant::now(), matches!(goal, Goal::Nowhere), None);
     loop {
+        let task = match change {
+            Change::Deployment { task: Some(name) } => Some(super::task::get(session, name, false).await?),
+            _ => None,
+        };
         let (profile, now) = (look(session, name, change).await?, Instant::now());
-        let is_busy = application::is_busy(&profile);
+        let is_busy =
+            application::is_busy(&profile) || task.as_ref().is_some_and(|task| task.state() == v1::TaskState::Running);
         if is_busy {
             deadline.extend_for_application(now);
         }
         if !is_pending(&profile) {
             deadline.extend_for_lease(session, now).await;
         }
-        match change.progress(&profile, goal) {
+        let mut progress = change.progress(&profile, goal);
+        if let Some(task) = &task {
+            progress = deployment::progress(task, progress);
+            sure = true;
+        }
+        match progress {
             Progress::There if sure || profile.application.is_some() && !change.is_in_place() => return Ok(profile),
             // Check twice: directors may not yet have noticed that a new LAN's port is missing.
             Progress::There => {

@@ -191,7 +191,7 @@ fn check_peer(peer: &str, problems: &mut Problems) {
 }
 
 fn write_entry(entry: &AuditEntry) -> v1::AuditEntry {
-    let AuditEntry { revision: Revision(revision), at, actor, summary, resource, outcome } = entry;
+    let AuditEntry { revision: Revision(revision), at, actor, summary, resource, outcome, changed_fields } = entry;
     v1::AuditEntry {
         revision: *revision,
         time: Some(timestamp(*at)),
@@ -199,6 +199,7 @@ fn write_entry(entry: &AuditEntry) -> v1::AuditEntry {
         summary: audit_text::reword(summary).to_owned(),
         resource: resource.clone(),
         outcome: outcome.clone(),
+        changed_fields: changed_fields.clone(),
     }
 }
 

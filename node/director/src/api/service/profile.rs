@@ -12,7 +12,7 @@ use crate::api::call::{ChangeHead, Head, Reply};
 use crate::api::input::read_profile;
 use crate::api::page::{Page, Pager};
 use crate::api::resource::{Changed, ReadableResource, addressed, checked, stamp};
-use crate::api::{Api, status};
+use crate::api::{Api, logs, status};
 use crate::{Checked, Intent, digest};
 
 #[tonic::async_trait]
@@ -38,6 +38,11 @@ impl v1::profile_service_server::ProfileService for Api {
         let Page { items, next_page_token, total_size } = pager.cut(profiles, |(name, _)| (*name).clone(), write);
         let revision = state.revision().0;
         Ok(Response::new(v1::ListProfilesResponse { profiles: items, next_page_token, total_size, revision }))
+    }
+
+    async fn get_profile_logs(&self, request: Request<v1::GetProfileLogsRequest>) -> Reply<v1::ProfileLogs> {
+        let (head, request) = Head::split(request);
+        logs::read(self, &head, request).await.map(Response::new)
     }
 
     async fn get_profile(&self, request: Request<v1::GetProfileRequest>) -> Reply<v1::Profile> {

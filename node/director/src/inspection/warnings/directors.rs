@@ -1,5 +1,6 @@
 //! The consequences of draining or removing a director, and of a machine that is a director and a server.
 
+use twinrail_control::what_if::{Fate, Machines, what_if};
 use twinrail_failover::placement;
 use twinrail_proto::domain::{AdminState, Name, ResourceKind};
 use twinrail_proto::grpc::convert::{adapter_name, resource_name};
@@ -26,6 +27,31 @@ pub(super) fn drain(core: &Core, director: &Name) -> Vec<Disruption> {
         });
         warnings.collect()
     })
+}
+
+/// A drain usually precedes a stop of the director. If that would lose the quorum, this names the profiles that stop.
+pub(super) fn lost_quorum(core: &Core, director: &Name) -> Vec<Disruption> {
+    let state = core.state.read();
+    let quorum = core.control.read(|control| control.quorum());
+    let lost = Machines { directors: [director.clone()].into(), ..Machines::default() };
+    let forecast = what_if(&state, core.control.world(), &quorum, core.running_agents(&state), lost);
+    if forecast.quorum.exists() {
+        return Vec::new();
+    }
+    let text = format!(
+        "do not stop director {director} now: that would lose the quorum, with {} of {} voters left",
+        forecast.quorum.running.len(),
+        forecast.quorum.voters
+    );
+    let mut warnings = vec![warning(resource_name(ResourceKind::Director, director), Reason::QuorumAtRisk, text)];
+    for entry in &forecast.profiles {
+        let name = &entry.profile.name;
+        let verb = if entry.fate == Fate::Continues { "endanger" } else { "stop" };
+        let cause = entry.problem.as_ref().map_or("", |problem| &problem.text);
+        let text = format!("stopping director {director} would {verb} profile {name}: {cause}");
+        warnings.push(warning(resource_name(ResourceKind::Profile, name), Reason::NoQuorum, text));
+    }
+    warnings
 }
 
 /// A drain does not prepare the server on the director's machine for a shutdown.

@@ -83,7 +83,10 @@ impl Check {
         let resources: Vec<&Resource> = applied.events.iter().filter_map(|event| event.resource.as_ref()).collect();
         let mut warnings = match &self {
             Self::Drain(director) => {
-                directors::drain(core, director).into_iter().chain(directors::busy_server(core, director)).collect()
+                let mut warnings = directors::lost_quorum(core, director);
+                warnings.extend(directors::drain(core, director));
+                warnings.extend(directors::busy_server(core, director));
+                warnings
             }
             Self::Evacuation(server) => directors::undrained_director(core, server).into_iter().collect(),
             Self::Removal(warning) => vec![warning.clone()],
@@ -111,11 +114,11 @@ impl Check {
     }
 }
 
-fn warning(resource: String, reason: Reason, text: String) -> Disruption {
+pub(super) fn warning(resource: String, reason: Reason, text: String) -> Disruption {
     Disruption { resource, reason: reason.into(), text, blocking: false }
 }
 
-fn bounded(mut warnings: Vec<Disruption>) -> Vec<Disruption> {
+pub(super) fn bounded(mut warnings: Vec<Disruption>) -> Vec<Disruption> {
     if let Some(reason) = warnings.get(MAX_WARNINGS).map(Disruption::reason) {
         let text = format!("and {} more", warnings.len() - MAX_WARNINGS);
         warnings.truncate(MAX_WARNINGS);

@@ -161,11 +161,25 @@ fn counters_reveal_a_disk_that_fails_or_hangs() {
         (77, 7, 10, 0, None),
         (78, 0, 0, 0, None),
     ] {
-        reports(&mut observed).next().unwrap().disks.insert(VHBAS[0], DiskCounters { completed, errors });
+        reports(&mut observed)
+            .next()
+            .unwrap()
+            .disks
+            .insert(VHBAS[0], DiskCounters { completed, errors, failing_lun: None });
         observed.sessions.insert(VHBAS[0], Session { problem: None, outstanding });
         let faults = watch.update(&observed, Moment::from_millis(seconds * 1000));
         assert_eq!(faults.get(&VHBAS[0]).map(Cause::reason), expected, "after {seconds} s");
     }
+}
+
+#[test]
+fn a_disk_that_is_idle_after_an_error_still_fails_under_a_new_leader() {
+    let idle = |observed: &mut Observed| {
+        let counters = DiskCounters { completed: 7, errors: 1, failing_lun: Some(1) };
+        reports(observed).next().unwrap().disks.insert(VHBAS[0], counters);
+        observed.failing_disks = DiskWatch::default().update(observed, Moment::default());
+    };
+    assert_eq!(after(idle), ["Critical sans/fast DiskErrors a"]);
 }
 
 #[test]

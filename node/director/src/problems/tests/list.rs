@@ -7,28 +7,35 @@ use twinrail_proto::grpc::v1::Reason;
 use twinrail_raft_store::state::Operation;
 use twinrail_raft_store::state::limits::{MAX_CLEARED_PROBLEMS, MAX_OPEN_PROBLEMS};
 
-use super::{apply, cluster, name};
+use super::{apply, cluster, healthy, name};
+use crate::problems::detect;
 use crate::problems::findings::Findings;
-use crate::problems::list::{List, Problems, reason};
+use crate::problems::key::reason;
+use crate::problems::list::{List, Problems};
+use crate::problems::observed::Cause;
 
 fn at(seconds: u64) -> Now {
     Now { moment: Moment::from_millis(seconds * 1000), wall: seconds * 1000 }
 }
 
-fn empty() -> List {
+pub fn empty() -> List {
     List::new(&Problems::default(), at(0))
 }
 
 /// The list when the findings have lasted for ten seconds.
 pub fn settled(findings: &Findings) -> Vec<String> {
+    described(&run(&mut empty(), 0..=10, findings))
+}
+
+pub fn described(problems: &Problems) -> Vec<String> {
     let describe = |ClusterProblem { key, profiles, .. }: &ClusterProblem| {
         let profiles: String = profiles.iter().map(|profile| format!(" {profile}")).collect();
         format!("{:?} {} {:?}{profiles}", key.severity, key.subject, reason(key))
     };
-    run(&mut empty(), 0..=10, findings).open.iter().map(describe).collect()
+    problems.open.iter().map(describe).collect()
 }
 
-fn run(list: &mut List, seconds: impl IntoIterator<Item = u64>, findings: &Findings) -> Problems {
+pub fn run(list: &mut List, seconds: impl IntoIterator<Item = u64>, findings: &Findings) -> Problems {
     seconds.into_iter().fold(Problems::default(), |_, second| list.update(findings.clone(), true, at(second)))
 }
 
@@ -137,4 +144,50 @@ fn the_list_and_its_stored_history_are_bounded() {
     }
     assert_eq!(state.stored_problems().len(), MAX_CLEARED_PROBLEMS);
     assert_eq!(list.take_unstored(state.stored_problems(), at(3600)), []);
+}
+
+#[test]
+fn an_acknowledgement_does_not_cover_another_profile() {
+    let refused = |profiles: &str| {
+        let mut findings = Findings::default();
+        for profile in profiles.split_whitespace() {
+            findings.add(Severity::Critical, "sans/fast", Reason::SanSessionFailed, "").profiles.insert(name(profile));
+        }
+        findings
+    };
+    for (case, between, seconds, then, is_news) in [
+        ("it shrinks", "a", 9, "a", false),
+        ("it flaps", "", 60, "a b", false),
+        ("one profile flaps", "a", 2, "a b", false),
+        ("one profile fails again later", "a", 60, "a b", true),
+        ("it grows", "a b", 1, "a b c", true),
+        ("it returns for another profile", "", 60, "c", true),
+    ] {
+        let mut state = cluster();
+        let mut list = empty();
+        let known = run(&mut list, 0..5, &refused("a b")).open.remove(0);
+        apply(&mut state, Operation::AcknowledgeProblem { problem: Box::new(known), withdraw: false });
+        run(&mut list, 5..5 + seconds, &refused(between));
+        let problems = run(&mut list, 5 + seconds..100, &refused(then));
+        let of_next_leader = run(&mut List::new(&problems, at(100)), [101], &refused(then));
+        assert_eq!(of_next_leader.beyond_acknowledgement(&state).len(), usize::from(is_news), "{case}");
+    }
+}
+
+#[test]
+fn a_problem_does_not_clear_because_its_machine_is_silent() {
+    let state = cluster();
+    let mut observed = healthy(&state);
+    let server = observed.servers.get_mut(&name("s1")).unwrap();
+    server.problems.push(Cause::new(Reason::WatchdogFailed, ""));
+    server.profiles.get_mut(&name("a")).unwrap().warnings.push(Cause::new(Reason::FileSystemFull, ""));
+    observed.directors.get_mut(&name("d3")).unwrap().problems.push(Cause::new(Reason::StoreDiskFull, ""));
+    let mut list = empty();
+    assert_eq!(run(&mut list, 0..5, &detect(&state, &observed)).open.len(), 3);
+
+    let mut silent = healthy(&state);
+    silent.servers.remove(&name("s1"));
+    silent.directors.get_mut(&name("d3")).unwrap().failure = Some(Cause::new(Reason::DirectorUnreachable, ""));
+    assert_eq!(run(&mut list, 5..60, &detect(&state, &silent)).cleared, []);
+    assert_eq!(run(&mut list, 60..70, &detect(&state, &healthy(&state))).open, []);
 }

@@ -2,6 +2,7 @@
 
 mod causes;
 mod list;
+mod planned;
 mod tasks;
 
 use twinrail_proto::domain::*;
@@ -11,7 +12,7 @@ use super::observed::{DirectorView, Observed, Path, ProfileReport, ServerReport}
 
 const DIRECTORS: [&str; 3] = ["d1", "d2", "d3"];
 
-fn name(text: &str) -> Name {
+pub fn name(text: &str) -> Name {
     text.parse().unwrap()
 }
 
@@ -19,14 +20,14 @@ fn key(kind: ResourceKind, text: &str) -> ResourceKey {
     ResourceKey { kind, name: name(text) }
 }
 
-fn apply(state: &mut State, operation: Operation) -> Revision {
+pub fn apply(state: &mut State, operation: Operation) -> Revision {
     let revision = Revision(state.revision().0 + 1);
     let rules = Command::NEWEST_RULES;
     let command = Command { request_id: None, at: revision.0, actor: "test".to_owned(), intent: 0, rules, operation };
     state.apply(revision, &command).unwrap().revision
 }
 
-fn cluster() -> State {
+pub fn cluster() -> State {
     cluster_at(Vocabulary::NEWEST)
 }
 
@@ -97,8 +98,9 @@ fn deploy(state: &mut State, profile: &str, number: u64) {
     apply(state, Operation::BindProfile { profile: name(profile), server: name("s1"), homes, if_match: None });
 }
 
+/// An hour after the changes.
 fn healthy(state: &State) -> Observed {
-    let mut observed = Observed { losses_tolerated: 1, ..Observed::default() };
+    let mut observed = Observed { now: 3_600_000, losses_tolerated: 1, ..Observed::default() };
     for server in state.servers().keys() {
         let report = |name| ProfileReport { revision: state.profiles()[name].modified, ..ProfileReport::default() };
         let profiles = state.profiles_on(server).map(|profile| (profile.name.clone(), report(&profile.name))).collect();

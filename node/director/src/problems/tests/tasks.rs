@@ -12,7 +12,7 @@ use super::list::settled;
 use super::{apply, cluster, cluster_at, healthy, key, name};
 use crate::problems::detect;
 use crate::problems::observed::{Application, Cause, ProfileReport};
-use crate::problems::tasks::{Progress, actions, of_profile, summary};
+use crate::problems::tasks::{Progress, actions, of_profile, reached_late, summary};
 
 fn step(state: &mut State, profile: &str, step: MoveStep) -> Revision {
     apply(state, Operation::AdvanceMove { profile: name(profile), step, if_match: None })
@@ -127,4 +127,18 @@ fn a_deployment_that_waits_for_another_profile_does_not_time_out() {
     };
     assert!(!can_time_out(Reason::WaitingForProfile));
     assert!(can_time_out(Reason::NoHome));
+}
+
+#[test]
+fn a_failed_task_succeeds_when_its_goal_is_reached() {
+    let mut state = cluster();
+    let deployment = *state.tasks().keys().next().unwrap();
+    let blank = Cause::new(Reason::NoFileSystem, "run mkfs");
+    apply(&mut state, Operation::ChangeTask(TaskChange::Finish(vec![(deployment, Some(blank.into()))])));
+    begin_move(&mut state, "b");
+    fail_move(&mut state, "b");
+    assert_eq!(reached_late(&state, &Default::default()), []);
+    assert_eq!(reached_late(&state, &healthy(&state)), [deployment], "b runs, but not on its target");
+    apply(&mut state, Operation::ChangeTask(TaskChange::GoalsReached(vec![deployment])));
+    assert_eq!(state.tasks()[&deployment].result(), Some(&TaskResult::Succeeded));
 }

@@ -14,6 +14,8 @@ pub struct Reading {
     pub bytes: [u64; 2],
     pub commands: u64,
     pub latency_us: u64,
+    /// The duration of the current stall.
+    pub stall_ms: u32,
 }
 
 #[derive(Default)]
@@ -50,6 +52,7 @@ impl Reading {
             received: self.bytes[1].saturating_sub(previous.bytes[1]) as f32,
             commands: self.commands.saturating_sub(previous.commands) as f32,
             latency_us: self.latency_us.saturating_sub(previous.latency_us) as f32,
+            stall_ms: self.stall_ms,
         }
     }
 }

@@ -1,4 +1,4 @@
-//! The points of all resources. A resource takes at most 12 KiB, and the table at most 120 MiB.
+//! The points of all resources. A resource takes at most 14 KiB, and the table at most 140 MiB.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::ops::{AddAssign, RangeInclusive};
@@ -45,6 +45,9 @@ pub struct Totals {
     pub received: f32,
     pub commands: f32,
     pub latency_us: f32,
+    /// The maximum, and not a sum.
+    #[serde(default)]
+    pub stall_ms: u32,
 }
 
 /// One director's measurements in one step of [`Span::Hour`].
@@ -147,13 +150,14 @@ pub fn fullest(mut points: Vec<Point>) -> Vec<Point> {
 
 impl Point {
     pub fn write(&self, span: Span) -> v1::history::Point {
-        let Totals { sent, received, commands, latency_us } = self.totals;
+        let Totals { sent, received, commands, latency_us, stall_ms } = self.totals;
         let rate = |bytes| (f64::from(bytes) * 8.0 / f64::from(self.seconds)) as u64;
         v1::history::Point {
             time: Some(timestamp(span.start(self.index))),
             sent_bits_per_second: rate(sent),
             received_bits_per_second: rate(received),
             latency_us: (commands > 0.0).then(|| (latency_us / commands) as u32),
+            stall_ms,
         }
     }
 }
@@ -204,6 +208,7 @@ impl AddAssign for Totals {
         self.received += other.received;
         self.commands += other.commands;
         self.latency_us += other.latency_us;
+        self.stall_ms = self.stall_ms.max(other.stall_ms);
     }
 }
 
@@ -217,7 +222,7 @@ mod tests {
     fn table(batches: impl IntoIterator<Item = (u32, f32)>) -> Table {
         let mut table = Table::default();
         for (index, commands) in batches {
-            let totals = Totals { sent: commands * 1000.0, received: 0.0, commands, latency_us: 1200.0 };
+            let totals = Totals { sent: commands * 1000.0, received: 0.0, commands, latency_us: 1200.0, stall_ms: 0 };
             table.add(Batch { index, totals: vec![(DISK, totals)] });
         }
         table
@@ -254,7 +259,7 @@ mod tests {
     fn points_are_bounded_and_expire() {
         let mut table = table((0..10_000).map(|index| (index, 1.0)));
         let capacity: usize = table.0[&DISK].iter().map(VecDeque::capacity).sum();
-        assert!(capacity * size_of::<Point>() <= 12 << 10);
+        assert!(capacity * size_of::<Point>() <= 14 << 10);
         let mut lengths_at = |index| {
             table.expire(Span::Hour.start(index));
             table.0.get(&DISK).map(|[hour, day]| (hour.len(), day.len()))

@@ -1,0 +1,71 @@
+//! Fetches a profile's log from the agent of a server.
+
+use tonic::Status;
+use twinrail_proto::domain::{Name, Profile, ResourceKind};
+use twinrail_proto::grpc::convert::{Path, parse_optional_reference, parse_reference, resource_name};
+use twinrail_proto::grpc::internal::v1::inspect_server_response::Contact;
+use twinrail_proto::grpc::internal::v1::{Inspection, LogExcerpt, LogQuery};
+use twinrail_proto::grpc::v1;
+
+use super::Api;
+use super::call::Head;
+use super::evacuation::require_server;
+use super::resource::{checked, not_found};
+use crate::problems::observed::printable;
+
+const DEFAULT_ENTRIES: u32 = 100;
+const MAX_ENTRIES: u32 = 1_000;
+
+pub(super) async fn read(
+    api: &Api,
+    head: &Head,
+    request: v1::GetProfileLogsRequest,
+) -> Result<v1::ProfileLogs, Status> {
+    let v1::GetProfileLogsRequest { name, server, limit, cursor } = request;
+    let (name, server, last) = checked(|problems| {
+        let name = parse_reference(ResourceKind::Profile, &name, &Path::Root("name"), problems);
+        let server = parse_optional_reference(ResourceKind::Server, &server, &Path::Root("server"), problems);
+        let last = problems.check(&Path::Root("cursor"), read_cursor(&cursor));
+        Some((name?, server?, last?))
+    })?;
+    let (profile, server) = {
+        let state = api.read(head, true).await?;
+        let profile = &state.profiles().get(&name).ok_or_else(|| not_found::<Profile>(&name))?.value;
+        server.iter().try_for_each(|server| require_server(&state, server))?;
+        (profile.name_there().to_string(), server.or(profile.binding.as_ref().map(|binding| binding.server.clone())))
+    };
+    let Some(server) = server else {
+        let problem = format!("profile {name} is not deployed; name the server on which it ran");
+        return Ok(v1::ProfileLogs { cursor, problem, ..Default::default() });
+    };
+    let query = LogQuery {
+        profile,
+        after: last.filter(|(asked, _)| *asked == server).map_or(0, |(_, position)| position),
+        limit: if limit == 0 { DEFAULT_ENTRIES } else { limit.min(MAX_ENTRIES) },
+    };
+    let LogExcerpt { entries, position, truncated, problem } = ask(api, &server, query).await;
+    Ok(v1::ProfileLogs {
+        entries,
+        server: resource_name(ResourceKind::Server, &server),
+        cursor: format!("{server}/{position}"),
+        truncated,
+        problem: if problem.is_empty() { problem } else { printable(&format!("server {server}: {problem}")) },
+    })
+}
+
+async fn ask(api: &Api, server: &Name, query: LogQuery) -> LogExcerpt {
+    let position = query.after;
+    let answer = api.cluster.inspect(server, Inspection { log: Some(query), ..Inspection::default() }).await;
+    let problem = match answer.contact() {
+        Contact::Inspected | Contact::OldAgent => "the agent is older than 0.5; read the log on the server",
+        Contact::NoAnswer => "the agent does not answer",
+        Contact::Off | Contact::Recent => "the server is offline, or its agent is not attached",
+    };
+    answer.log.unwrap_or_else(|| LogExcerpt { position, problem: problem.to_owned(), ..LogExcerpt::default() })
+}
+
+/// A server, and a position in its log.
+fn read_cursor(cursor: &str) -> Result<Option<(Name, u64)>, &'static str> {
+    let read = cursor.split_once('/').and_then(|(server, position)| server.parse().ok().zip(position.parse().ok()));
+    if read.is_none() && !cursor.is_empty() { Err("is not from a previous response") } else { Ok(read) }
+}

@@ -1,0 +1,174 @@
+//! What a change does to profiles without changing their own fields, so that the plan's effects do not show it. No I/O.
+//!
+//! `impact` covers the ports and restrictions of a LAN, the logins and LUNs of a SAN, and the adapters of a template.
+
+mod rules;
+#[cfg(test)]
+mod tests;
+
+use twinrail_proto::domain::{
+    AccessList, Adapter, AdapterKind, Application, Name, Profile, QosPolicy, QuorumGrace, ResourceKind, Server,
+};
+use twinrail_proto::grpc::convert::{adapter_name, resource_name};
+use twinrail_proto::grpc::v1::{Disruption, Reason};
+use twinrail_raft_store::state::{Operation, State};
+
+use super::impact::deployed;
+use super::warnings::{bounded, warning};
+
+#[derive(Default)]
+pub struct Indirect {
+    pub disruptions: Vec<Disruption>,
+    pub warnings: Vec<Disruption>,
+}
+
+impl Indirect {
+    /// `state` is that before the change.
+    pub fn of(state: &State, operation: &Operation) -> Self {
+        use Operation::*;
+        let disruptions = match operation {
+            UpdateAccessList { list, .. } => filtered_vnics(state, list),
+            UpdateQosPolicy { policy, .. } | UpdateQosRates { policy, .. } => slowed_adapters(state, policy),
+            _ => None,
+        };
+        let warnings = match operation {
+            CreateAccessList(list) | UpdateAccessList { list, .. } => denied_replies(list),
+            UpdateLan { lan, .. } => {
+                let before = state.lans().get(&lan.name).map_or(0, |found| found.value.uplinks.len());
+                last_uplink(state, AdapterKind::Vnic, &lan.name, [before, lan.uplinks.len()])
+            }
+            UpdateSan { san, .. } => {
+                let before = state.sans().get(&san.name).map_or(0, |found| found.value.directors().count());
+                last_uplink(state, AdapterKind::Vhba, &san.name, [before, san.uplinks.len()])
+            }
+            UpdateServer { server, .. } => running_in_maintenance(state, server),
+            SetTiming { quorum_grace: Some(grace), .. } => graces_of_cluster(state, *grace),
+            _ => lost_grace(state, operation).into_iter().collect(),
+        };
+        Self { disruptions: bounded(disruptions.unwrap_or_default()), warnings: bounded(warnings) }
+    }
+}
+
+/// An entry for each deployed adapter that is selected.
+fn on_adapters(
+    state: &State,
+    reason: Reason,
+    text: &str,
+    selects: impl Fn(&Profile, &Adapter<'_>) -> bool,
+) -> Vec<Disruption> {
+    let mut entries = Vec::new();
+    for profile in deployed(state) {
+        for adapter in profile.adapters().filter(|adapter| selects(profile, adapter)) {
+            let text = format!("{}/{}: {text}", profile.name, adapter.name);
+            entries.push(warning(adapter_name(&profile.name, adapter.kind, adapter.name), reason, text));
+        }
+    }
+    entries
+}
+
+fn filtered_vnics(state: &State, list: &AccessList) -> Option<Vec<Disruption>> {
+    let before = &state.access_lists().get(&list.name)?.value.rules;
+    if !rules::may_drop_more(before, &list.rules) {
+        return None;
+    }
+    let change = match before.iter().filter(|rule| rule.allows && !list.rules.contains(rule)).collect::<Vec<_>>()[..] {
+        [] => "denies more packets".to_owned(),
+        [only] => format!("loses the rule `{only}`"),
+        [first, ref others @ ..] => format!("loses the rule `{first}` and {} more", others.len()),
+    };
+    let text = format!("access list {} {change}; existing connections may stop", list.name);
+    Some(on_adapters(state, Reason::VnicChanged, &text, |profile, adapter| {
+        let Some(vnic) = profile.vnics.values().find(|vnic| vnic.id == adapter.id) else { return false };
+        let of_lan = state.lans().get(adapter.network).and_then(|lan| lan.value.limits.access_list.as_ref());
+        [vnic.settings.restrictions.access_list.as_ref(), of_lan].contains(&Some(&list.name))
+    }))
+}
+
+fn denied_replies(list: &AccessList) -> Vec<Disruption> {
+    let warn = |text: String| {
+        let text = format!("access list {} allows no {text}", list.name);
+        warning(resource_name(ResourceKind::AccessList, &list.name), Reason::RepliesDenied, text)
+    };
+    if list.rules.iter().all(|rule| !rule.allows) {
+        return vec![warn("packets: those that match no rule are dropped too".to_owned())];
+    }
+    let describe = |rule| format!("replies for `{rule}`: lists keep no state, so add a rule for the other direction");
+    rules::unanswered(&list.rules).map(describe).map(warn).collect()
+}
+
+fn slowed_adapters(state: &State, after: &QosPolicy) -> Option<Vec<Disruption>> {
+    let before = &state.qos_policies().get(&after.name).filter(|found| found.value.enforced)?.value;
+    let text = if after.max_mbps != 0 && (before.max_mbps == 0 || after.max_mbps < before.max_mbps) {
+        format!("its limit drops to {} Mb/s", after.max_mbps)
+    } else if after.min_mbps < before.min_mbps {
+        format!("its guarantee drops to {} Mb/s", after.min_mbps)
+    } else {
+        return None;
+    };
+    Some(on_adapters(state, Reason::BandwidthReduced, &text, |_, adapter| adapter.qos == Some(&after.name)))
+}
+
+fn last_uplink(state: &State, kind: AdapterKind, network: &Name, [before, after]: [usize; 2]) -> Vec<Disruption> {
+    let text = format!("it cannot fail over, because only one director keeps an uplink to {network}");
+    let is_last = before > 1 && after == 1;
+    on_adapters(state, Reason::NoSuccessor, &text, |_, adapter| {
+        is_last && adapter.kind == kind && adapter.network == network
+    })
+}
+
+fn running_in_maintenance(state: &State, Server { name: server, maintenance, .. }: &Server) -> Vec<Disruption> {
+    let warn = |Profile { name, .. }: &Profile| {
+        let text = format!(
+            "profile {name} still runs on server {server}: before a shutdown, stop it or run `twinrail server evacuate {server}`"
+        );
+        warning(resource_name(ResourceKind::Profile, name), Reason::Maintenance, text)
+    };
+    state.profiles_on(server).filter(|profile| *maintenance && !profile.is_stopped()).map(warn).collect()
+}
+
+fn graces_of_cluster(state: &State, grace: QuorumGrace) -> Vec<Disruption> {
+    let warn = |profile @ Profile { name, application, .. }: &Profile| {
+        if state.quorum_grace().is_none() && forgoes_grace(application, grace) {
+            return Some(without_grace(ResourceKind::Profile, name, grace));
+        }
+        let before = state.grace_of(profile);
+        let text = format!("the quorum grace of profile {name} drops from {before} to {grace}");
+        (application.quorum_grace(grace) < before)
+            .then(|| warning(resource_name(ResourceKind::Profile, name), Reason::GraceReduced, text))
+    };
+    deployed(state).filter_map(warn).collect()
+}
+
+fn lost_grace(state: &State, operation: &Operation) -> Option<Disruption> {
+    let of_template = |name| state.templates().get(name).map(|found| &found.value.application);
+    let (kind, name, before, after) = match operation {
+        Operation::CreateProfile { name, spec } => {
+            let inherited = spec.template.as_ref().and_then(of_template).cloned().unwrap_or_default();
+            (ResourceKind::Profile, name, None, inherited.with(&spec.application))
+        }
+        Operation::UpdateProfile { name, application, .. } => {
+            let before = state.profiles().get(name).map(|found| &found.value.application);
+            (ResourceKind::Profile, name, before, application.clone())
+        }
+        Operation::CreateTemplate(template) | Operation::UpdateTemplate { template, .. } => {
+            (ResourceKind::Template, &template.name, of_template(&template.name), template.application.clone())
+        }
+        _ => return None,
+    };
+    let grace = state.quorum_grace();
+    let is_new = !before.is_some_and(|before| forgoes_grace(before, grace));
+    (is_new && forgoes_grace(&after, grace)).then(|| without_grace(kind, name, grace))
+}
+
+fn forgoes_grace(application: &Application, of_cluster: QuorumGrace) -> bool {
+    application.recovery.quorum_grace.is_none() && application.quorum_grace(of_cluster) < of_cluster
+}
+
+fn without_grace(kind: ResourceKind, name: &Name, grace: QuorumGrace) -> Disruption {
+    let text = format!(
+        "with --on-server-loss spare, {} {name} does not get the cluster's quorum grace of {grace}, so a loss of the \
+         quorum stops it. Its own --quorum-grace prevents that, but can delay a takeover",
+        kind.noun()
+    );
+    warning(resource_name(kind, name), Reason::GraceReduced, text)
+}
