@@ -68,9 +68,15 @@ impl Lab {
 
     /// What a machine tells Prometheus.
     pub fn metrics(&self, machine: &str) -> Result<String> {
-        self.namespace(machine)?.run(|| {
+        self.namespace(machine)?.metrics().with_context(|| format!("no metrics on {machine}"))
+    }
+}
+
+impl Namespace {
+    pub fn metrics(&self) -> Result<String> {
+        self.run(|| {
             let address = (Ipv4Addr::LOCALHOST, METRICS_PORT);
-            let mut stream = TcpStream::connect(address).with_context(|| format!("no metrics on {machine}"))?;
+            let mut stream = TcpStream::connect(address)?;
             stream.set_read_timeout(Some(CALL_WITHIN)).context("could not set a timeout")?;
             stream.write_all(b"GET /metrics HTTP/1.0\r\n\r\n").context("could not ask for metrics")?;
             let mut text = String::new();

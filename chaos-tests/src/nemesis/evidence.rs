@@ -68,6 +68,7 @@ pub struct Evidence {
     pub directors: Vec<String>,
     /// The cluster has a quorum grace that outlasts the run.
     pub has_grace: bool,
+    pub has_webhook: bool,
     pub rounds: Vec<Round>,
     pub observed: Observed,
     /// The directors' lists of problems, in the order of the requests.

@@ -17,6 +17,7 @@
 //!
 //! With `--postgresql`, a [`database`] replaces these clients and observers, and has its own faults and invariants.
 
+mod bystanders;
 pub mod clients;
 pub mod database;
 pub mod evidence;
@@ -25,6 +26,7 @@ pub mod gaps;
 pub mod invariants;
 pub mod observation;
 pub mod options;
+pub mod pager;
 pub mod problems;
 mod quiet;
 pub mod report;

@@ -55,8 +55,9 @@ pub fn run(plan: &Plan) -> Result<Outcome> {
 }
 
 fn run_on(mut stage: impl Workload, plan: &Plan) -> Result<Outcome> {
-    let mut evidence = Evidence { has_grace: plan.grace, ..Evidence::default() };
-    let pollers = ProblemPollers::start(&stage.world().lab)?;
+    let mut evidence =
+        Evidence { has_grace: plan.grace, has_webhook: plan.old_program.is_none(), ..Evidence::default() };
+    let pollers = ProblemPollers::start(&stage.world().lab, plan.seed)?;
     let performed = perform(plan, &mut stage, &mut evidence);
     let polled = pollers.finish().map(|listings| evidence.listings = listings);
     let broken_off = performed.and(polled).err();

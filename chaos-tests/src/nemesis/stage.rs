@@ -18,7 +18,6 @@ use twinrail_proto::domain::DirectorRole;
 
 use super::clients::api::ApiClients;
 use super::clients::spoof::Spoofer;
-use super::database;
 use super::evidence::{CardSeen, Evidence};
 use super::faults::{SERVER_LOSS, Struck, outages, paths, servers};
 use super::observation::Observers;
@@ -27,6 +26,7 @@ use super::quiet::{self, Service};
 use super::schedule::Step;
 use super::workload::Workload;
 use super::world::{SMALL_DISK, SPARE_SERVER, World, wait};
+use super::{bystanders, database, pager};
 
 /// Profiles with network cards are on these, the one with the disk on the last.
 pub(super) const CARD_SERVERS: [&str; 2] = ["s1", "s2"];
@@ -94,7 +94,13 @@ impl Stage {
                 lab.script(machine, MORE_TCP_RETRIES)?;
             }
         }
-        let array = add_array(lab, &cli, Some(Slowness::usual(plan.seed)), &[(LUN, MEBIBYTES)])?;
+        let has_bystanders = bystanders::FAULTS.into_iter().any(|fault| plan.includes(fault));
+        let mut luns = vec![(LUN, MEBIBYTES)];
+        luns.extend(has_bystanders.then_some((bystanders::LUN, MEBIBYTES)));
+        let mut array = add_array(lab, &cli, Some(Slowness::usual(plan.seed)), &luns)?;
+        if has_bystanders {
+            bystanders::deploy(&cli, &mut array)?;
+        }
         cli.run(&format!("profile deploy {PROFILE} --server {DISK_SERVER}"))?;
         let disk = plan.interface.path(lab, &cli, LUN)?;
         let macs =
@@ -216,6 +222,9 @@ pub(super) fn layout(plan: &Plan) -> Layout {
     let mut jumbo = Layout { directors, servers, full_size_probes: 4, ..Layout::default().short_timeouts() };
     if has_long_outages(plan) {
         jumbo.tcp_timeout_s = LONG_TCP_TIMEOUT_S;
+    }
+    if plan.old_program.is_none() {
+        jumbo.director_extra.extend(pager::settings());
     }
     let layout = match plan.seed % 3 {
         1 => jumbo.plain(),

@@ -4,7 +4,7 @@ use std::process::Command;
 
 use anyhow::{Result, ensure};
 use twinrail_lab::scenario::network_lines;
-use twinrail_lab::{Layout, shell};
+use twinrail_lab::{Cli, Lab, Layout, shell};
 use twinrail_proto::domain::DirectorRole;
 
 use crate::harness::in_lab;
@@ -28,36 +28,39 @@ fn doctor_finds_a_firewall_and_a_low_mtu_and_the_bundle_has_no_secrets() -> Resu
 
         lab.script("d1", &format!("cd {directory}; echo {SECRET} > chap; echo '# {SECRET}' >> d1.toml"))?;
         cli.run(&format!("san create array --port iscsi://127.0.0.1/iqn.2026-11.example:a --chap-user chap-anna --chap-secret-file {directory}/chap"))?;
+        cli.set_access_list("create", "web", &["allow in", "allow out"])?;
         let bundle = format!("support-bundle {directory}/bundle.tar.gz --config {directory}/d1.toml");
         let content = shell::run(Command::new("tar").args(["-xzOf", cli.run(&bundle)?.trim()]))?;
-        for expected in ["chap-anna", "data_dir", "twinrail_insecure", "create sans/array", "railB"] {
+        for expected in
+            ["chap-anna", "data_dir", "twinrail_insecure", "create sans/array", "railB", "accessLists/web", "allow out"]
+        {
             ensure!(content.contains(expected), "the bundle lacks {expected:?}");
         }
         ensure!(!content.contains(SECRET) && !content.contains("PRIVATE KEY"), "the bundle has a secret");
-        cli.must_fail(&bundle, "exists").map(drop)
+        cli.must_fail(&bundle, "exists")?;
+
+        lab.script("d1", "ip link set railB mtu 9216; nft delete table inet test")?;
+        cli.run("san delete array")?;
+        the_production_checks_notice_a_single_director_and_stopped_processes(lab, &cli)
     })
 }
 
-#[test]
-fn the_production_checks_notice_a_single_director_and_stopped_processes() -> Result<()> {
-    in_lab(Layout::of(&[("d1", DirectorRole::Active)], 1), |lab| {
-        let cli = lab.start_cluster()?;
-        cli.run_all(network_lines())?;
-        let doctor = format!("doctor --production --config {}/d1.toml", lab.run_dir().display());
-        let report = cli.run(&doctor)?;
-        for expected in ["cannot lose a director", "traffic stops if the quorum is lost", "cannot fail over: prod"] {
-            ensure!(report.contains(expected), "{expected:?} is missing from:\n{report}");
-        }
-        let on_server = format!("{} {}", cli.program().display(), doctor.replace("d1.toml", "s1.toml"));
-        lab.cli("s1")?.run("server wait")?;
-        lab.script("s1", &on_server)?;
-        lab.kill("s1")?;
-        let report = lab.script("s1", &format!("! {on_server}"))?;
-        ensure!(report.contains("no agent is running"), "{report}");
+fn the_production_checks_notice_a_single_director_and_stopped_processes(lab: &mut Lab, cli: &Cli) -> Result<()> {
+    cli.run_all(network_lines())?;
+    let doctor = format!("doctor --production --config {}/d1.toml", lab.run_dir().display());
+    let report = cli.run(&doctor)?;
+    for expected in ["cannot lose a director", "traffic stops if the quorum is lost", "cannot fail over: prod"] {
+        ensure!(report.contains(expected), "{expected:?} is missing from:\n{report}");
+    }
+    let on_server = format!("{} {}", cli.program().display(), doctor.replace("d1.toml", "s1.toml"));
+    lab.cli("s1")?.run("server wait")?;
+    lab.script("s1", &on_server)?;
+    lab.kill("s1")?;
+    let report = lab.script("s1", &format!("! {on_server}"))?;
+    ensure!(report.contains("no agent is running"), "{report}");
 
-        lab.stop("d1")?;
-        let report = lab.script("d1", &format!("! {} {doctor}", cli.program().display()))?;
-        ensure!(report.contains("cannot ask the local director"), "{report}");
-        Ok(())
-    })
+    lab.stop("d1")?;
+    let report = lab.script("d1", &format!("! {} {doctor}", cli.program().display()))?;
+    ensure!(report.contains("cannot ask the local director"), "{report}");
+    Ok(())
 }

@@ -67,6 +67,7 @@ mod repairs;
 mod restrictions;
 mod roles;
 mod rolling_upgrade;
+mod routine;
 mod safe_changes;
 mod san;
 mod san_cuts;

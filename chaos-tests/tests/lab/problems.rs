@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, ensure};
 use serde_json::{Value, json};
 use twinrail_lab::web::Site;
-use twinrail_lab::{Cli, Layout};
+use twinrail_lab::{Cli, Lab, Layout};
 
 use super::harness::{for_sites_in, with_cards};
 use super::recovery::{WITHIN, monitored};
@@ -20,8 +20,19 @@ fn a_deleted_target_and_a_failed_service_are_outages() -> Result<()> {
         let established_at = Instant::now() + Duration::from_secs(30);
         let write = format!("while sleep 0.5; do date > {0}/now; sync {0}/now; done", site.directory(lab, "s1"));
         let writer = lab.spawn("s1", "writer", Path::new("sh"), &["-c", &write])?;
+        cli.run_all([
+            "profile create new --vhba hba0,san=shop,wwn-pool=wwns",
+            "profile deploy new --server s1 --no-wait",
+        ])?;
+        let known = only_outage(cli, "SAN_SESSION_FAILED")?;
+        cli.run(&format!("problem acknowledge {}", known["name"].as_str().context("no name")?))?;
         array.withdraw_target("shop")?;
+        cli.wait_until("cluster audit", WITHIN, |trail| trail.to_string().contains("withdraw the acknowledgement"))?;
+        cli.run("profile undeploy new")?;
+        cli.wait_until("problem list --profile new", WITHIN, |list| outages(list).is_empty())?;
         let outage = only_outage(cli, "SAN_SESSION_FAILED")?;
+        ensure!(outage["name"] == known["name"] && outage["acknowledgedBy"].is_null(), "{outage}");
+        cli.wait_until("history profiles/shop/vhbas/hba0", WITHIN, |history| history.to_string().contains("stallMs"))?;
         ensure!(outage["subject"] == "sans/shop" && outage["profiles"] == json!(["profiles/shop"]), "{outage}");
         ensure!(cli.json("profile show shop")?["outage"]["reason"] == outage["reason"], "the profile has no outage");
         ensure!(cli.run("cluster show")?.contains("shop"), "`cluster show` does not name the profile");
@@ -32,10 +43,41 @@ fn a_deleted_target_and_a_failed_service_are_outages() -> Result<()> {
         lab.script("s1", &format!("kill $(cat {}/s1/disks/shop.pid)", lab.run_dir().display()))?;
         only_outage(cli, "SERVICE_FAILED")?;
         cli.run("profile start shop")?;
+        the_cause_is_one_command_away(cli, &site)?;
+        silent_outages_are_listed(lab, cli, &site)?;
         let history = cli.wait_until("problem list --all --profile shop", WITHIN, |list| outages(list).is_empty())?;
         ensure!(problems(&history).any(|problem| problem["name"] == outage["name"]), "{history}");
         cli.must_fail("problem list --profile shpo", "shpo").map(drop)
     })
+}
+
+fn the_cause_is_one_command_away(cli: &Cli, site: &Site) -> Result<()> {
+    let initiator = cli.json("vhba show shop/hba0")?["initiatorName"].take();
+    for (command, expected) in [
+        ("profile logs shop", "has exited"),
+        ("profile show shop", "last failure"),
+        ("status", "1 undeployed"),
+        (&format!("find {}:80", site.address), "profiles/shop/vnics/www"),
+        (&format!("find {}", initiator.as_str().context("no initiator name")?), "pools/wwns"),
+    ] {
+        let output = cli.run(command)?;
+        ensure!(output.contains(expected), "`{command}` lacks {expected:?}:\n{output}");
+    }
+    Ok(())
+}
+
+/// The service keeps running through these.
+fn silent_outages_are_listed(lab: &Lab, cli: &Cli, site: &Site) -> Result<()> {
+    cli.set_access_list("create", "closed", &["allow in tcp port 443", "allow out"])?;
+    cli.run("vnic update shop/www --access-list closed")?;
+    let filler = format!("{}/filler", site.directory(lab, "s1"));
+    lab.script("s1", &format!("! cp /dev/urandom {filler}"))?;
+    cli.wait_until("problem list", WITHIN, |list| site.get(lab, "starts").is_err() && has(list, "TRAFFIC_BLOCKED"))?;
+    only_outage(cli, "FILE_SYSTEM_FULL")?;
+    lab.script("s1", &format!("rm {filler}"))?;
+    cli.set_access_list("update", "closed", &["allow in", "allow out"])?;
+    cli.wait_until("problem list", WITHIN, |list| site.get(lab, "starts").is_ok() && !has(list, "TRAFFIC_BLOCKED"))
+        .map(drop)
 }
 
 #[test]
@@ -71,7 +113,7 @@ fn the_list_outlasts_the_leader_and_the_quorum() -> Result<()> {
     })
 }
 
-fn problems(list: &Value) -> impl Iterator<Item = &Value> {
+pub fn problems(list: &Value) -> impl Iterator<Item = &Value> {
     list["problems"].as_array().into_iter().flatten()
 }
 

@@ -93,6 +93,8 @@ pub const CALLS: &[Call] = &[
     answers("ProfileService/CreateProfile", r#"{"profileId": "db-1", "profile": {"template": "templates/db"}}"#, &[("/profile/name", r#""profiles/db-1""#), ("/profile/vhbas/hba0/wwpn", r#""50:00:00:00:00:00:01:00""#)]),
     answers("TemplateService/UpdateTemplate", r#"{"template": {"name": "templates/db", "mode": "TEMPLATE_MODE_UPDATING", "vnics": {"eth0": {"lan": "lans/prod", "macPool": "pools/macs", "mtu": 1400}}, "vhbas": {"hba0": {"san": "sans/array", "wwnPool": "pools/wwns", "qosPolicy": "qosPolicies/gold"}}}}"#, &[("/template/vnics/eth0/mtu", "1400")]),
     answers("ProfileService/GetProfile", r#"{"name": "profiles/db-1"}"#, &[("/vnics/eth0/mtu", "1400"), ("/vhbas/hba0/qosPolicy", r#""qosPolicies/gold""#)]),
+    answers("ProfileService/GetProfileLogs", r#"{"name": "profiles/db-1", "cursor": "s1/7"}"#, &[("/cursor", r#""s1/7""#)]),
+    refuses("ProfileService/GetProfileLogs", r#"{"name": "profiles/db-1", "cursor": "7"}"#, &["BadRequest", "cursor"]),
     refuses("ProfileService/GetProfile", r#"{"name": "profiles/none"}"#, &["ErrorInfo", "RESOURCE_NOT_FOUND", "profiles/none"]),
     answers("ProfileService/ListProfiles", "{}", &[("/profiles/0/name", r#""profiles/db-1""#), ("/profiles/1/name", r#""profiles/web-1""#)]),
     answers("VnicService/CreateVnic", r#"{"parent": "profiles/db-1", "vnicId": "eth9", "vnic": {"lan": "lans/prod", "fixedMac": "02:00:5e:10:00:01"}}"#, &[("/vnic/name", r#""profiles/db-1/vnics/eth9""#), ("/vnic/mac", r#""02:00:5e:10:00:01""#)]),

@@ -17,7 +17,8 @@ const ENDS_WITHIN: Duration = Duration::from_secs(10);
 
 /// As docs/how-to/security.md says it, and not by the director's table.
 fn may(role: &str, service: &str, method: &str) -> bool {
-    let reads = ["Get", "List", "Watch", "WhatIf"].iter().any(|it| method.starts_with(it)) && method != "ListTargets";
+    let reads = ["Get", "List", "Watch", "WhatIf"].iter().any(|it| method.starts_with(it))
+        && !["ListTargets", "GetProfileLogs"].contains(&method);
     let changes: &[&str] = match role {
         "server-admin" => &["Server", "Profile", "Template", "Vnic", "Vhba", "Problem", "Task"],
         "network-admin" => &["Lan", "Vnic", "AccessList", "Pool", "QosPolicy", "Problem"],

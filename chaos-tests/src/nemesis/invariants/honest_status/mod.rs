@@ -10,6 +10,7 @@
 //! A director that does not answer misleads no operator. So an outage without responses is counted but not judged,
 //! provided that the fault took all directors away.
 
+mod paging;
 #[cfg(test)]
 mod tests;
 
@@ -21,6 +22,7 @@ use twinrail_lab::storage::{PROFILE, VHBA};
 use twinrail_proto::grpc::v1::{ClusterProblem, Reason, Severity};
 
 use super::{Finding, Invariant, Violation};
+use crate::nemesis::bystanders;
 use crate::nemesis::evidence::{Evidence, Round};
 use crate::nemesis::gaps::{self, Gap};
 use crate::nemesis::problems::Listing;
@@ -33,13 +35,14 @@ const CLEARED_AFTER_RECOVERY: Nanos = 15 * SECOND;
 const STARTS_WITHIN: Nanos = 5 * SECOND;
 /// A running director returns at least one response in this time.
 const ANSWERS_WITHIN: Nanos = 3 * SECOND;
-/// These warnings record an event, and stay until an operator acts.
-const RECORDS: [Reason; 1] = [Reason::TaskFailed];
+/// These warnings record an event, and outlast it.
+const RECORDS: [Reason; 2] = [Reason::TaskFailed, Reason::ApplicationRecovered];
 
 pub const INVARIANT: Invariant = Invariant {
     name: "honest-status",
     means: "from 15 s into a client's outage, every director that answers lists a critical problem that names the \
-         profile; 30 s after the faults end, no critical problem or warning names a profile",
+         profile, and so do the alerts and the webhook; 30 s after the faults end, \
+         no critical problem or warning names a profile",
     judge,
 };
 
@@ -62,6 +65,7 @@ fn judge(seen: &Evidence) -> Finding {
         let listings = between(seen, outage.due(), outage.gap.to);
         judged += usize::from(!listings.is_empty());
         violations.extend(if listings.is_empty() { outage.unanswered(seen) } else { outage.unlisted(&listings) });
+        violations.extend(paging::judge(seen, outage, &listings));
     }
     let quiet = quiet_listings(seen);
     violations.extend(left_behind(&quiet));
@@ -80,6 +84,10 @@ fn long_outages(seen: &Evidence) -> Vec<Outage<'_>> {
     let last_commit = seen.database.commits.last().filter(|commit| commit.acknowledged < seen.to);
     let unfinished = last_commit.map(|commit| Gap { from: commit.acknowledged, to: seen.to, own: 0 });
     outages.extend(seen.database.gaps().into_iter().chain(unfinished).map(|gap| Outage { client: PROFILE, gap }));
+    for round in seen.rounds.iter().filter(|round| bystanders::FAULTS.contains(&round.step.fault)) {
+        outages
+            .push(Outage { client: bystanders::IDLE, gap: Gap { from: round.inflicted, to: round.healing, own: 0 } });
+    }
     outages.retain(|outage| outage.gap.to > outage.due());
     outages
 }
@@ -90,8 +98,12 @@ impl Outage<'_> {
         self.gap.from + self.gap.own + LISTED_WITHIN
     }
 
+    fn profile(&self) -> String {
+        format!("profiles/{}", self.client.split('/').next().unwrap_or_default())
+    }
+
     fn unlisted(&self, listings: &[&Listing]) -> Option<Violation> {
-        let profile = format!("profiles/{}", self.client.split('/').next()?);
+        let profile = self.profile();
         let reports =
             |problem: &ClusterProblem| problem.severity() == Severity::Critical && problem.profiles.contains(&profile);
         let is_honest = |listing: &Listing| is_starting(listing) || listing.list.problems.iter().any(reports);
@@ -163,7 +175,7 @@ fn must_clear(problem: &ClusterProblem) -> bool {
         Severity::Warning => !RECORDS.contains(&problem.reason()),
         Severity::Info | Severity::Unspecified => false,
     };
-    is_fault && !problem.profiles.is_empty()
+    is_fault && problem.profiles.iter().any(|name| !name.ends_with(bystanders::REFUSED))
 }
 
 fn between(seen: &Evidence, from: Nanos, to: Nanos) -> Vec<&Listing> {

@@ -19,11 +19,11 @@ fn honest_run() -> Evidence {
         let stalled = (25..80).contains(&second).then(|| problem(Severity::Critical, Reason::DiskStalled));
         let list = ProblemList { problems: stalled.into_iter().collect(), ..Default::default() };
         let time = second * SECOND;
-        Listing { director: "d1".to_owned(), requested: time, received: time, answering_since: 0, list }
+        Listing { director: "d1".to_owned(), requested: time, received: time, list, ..Listing::default() }
     };
     let round = Round {
         number: 1,
-        step: schedule::parse("array-freeze").unwrap()[0],
+        step: schedule::parse("lun-missing").unwrap()[0],
         struck: Struck::seen("the array", Interruption::Outage),
         from: 10 * SECOND,
         inflicted: 10 * SECOND,
@@ -109,4 +109,36 @@ fn only_hints_and_records_may_remain_after_the_faults() {
     assert_eq!(left(Severity::Warning, Reason::UplinkDown), Broken);
     assert_eq!(left(Severity::Warning, Reason::TaskFailed), Held);
     assert_eq!(left(Severity::Info, Reason::LanPortHasAddress), Held);
+}
+
+#[test]
+fn the_idle_disk_counts_when_the_whole_array_fails() {
+    assert_eq!(verdict_after(|seen| seen.rounds[0].step = schedule::parse("array-freeze").unwrap()[0]), Broken);
+}
+
+#[test]
+fn only_an_acknowledgement_of_the_outage_excuses_a_missing_alert() {
+    for (acknowledged_at, expected) in [(30, Held), (5, Broken), (60, Broken)] {
+        let verdict = verdict_after(|seen| {
+            seen.listings[40].alerting = Some(Vec::new());
+            seen.listings[acknowledged_at].acknowledged = Some(String::new());
+        });
+        assert_eq!(verdict, expected, "{acknowledged_at}");
+    }
+}
+
+#[test]
+fn the_webhook_needs_an_open_problem_that_names_the_profile() {
+    for (events, expected) in [
+        (&[("opened", "other")][..], Broken),
+        (&[("opened", "other"), ("worsened", PROFILE)], Held),
+        (&[("opened", PROFILE), ("cleared", PROFILE)], Broken),
+    ] {
+        let event = |(kind, profile): &(&str, &str)| serde_json::json!({"type": format!("problem.{kind}"), "problem": {"profiles": [format!("profiles/{profile}")]}});
+        let verdict = verdict_after(|seen| {
+            seen.has_webhook = true;
+            seen.listings[26].events = events.iter().map(event).collect();
+        });
+        assert_eq!(verdict, expected, "{events:?}");
+    }
 }
