@@ -10,9 +10,9 @@ import { Details } from "./details/Details";
 import { Activity } from "./fabric/Activity";
 import { capital, short } from "./model/format";
 import { doubt, faults } from "./model/problems";
-import { page, selected } from "./model/route";
+import { isFullPage, page, selected } from "./model/route";
 import { caller, cluster, loaded, loggedOut } from "./model/store";
-import { GROUPS, HOME } from "./pages/pages";
+import { FULL_PAGES, GROUPS, HOME } from "./pages/pages";
 import { Badges, Outage } from "./status/Badges";
 import { FollowedTask } from "./status/tasks";
 import { Icon } from "./ui/Icon";
@@ -21,10 +21,7 @@ import { Search } from "./ui/Search";
 import { toggleTheme } from "./ui/theme";
 
 const shown = computed(
-  () =>
-    Object.values(GROUPS)
-      .flat()
-      .find((it) => it.path === page.value) ?? HOME,
+  () => [...Object.values(GROUPS).flat(), ...FULL_PAGES].find((it) => it.path === page.value) ?? HOME,
 );
 const problems = computed(() => faults.value.length);
 
@@ -35,10 +32,11 @@ export function App(): JSX.Element {
     <div class={doubt.value ? "app in-doubt" : "app"}>
       <Header />
       <Navigation />
-      <main key={path} tabIndex={-1}>
+      <main key={isFullPage.value ? path + selected.value : path} tabIndex={-1}>
         {loaded.value ? <View /> : <h1 class="empty">Loading…</h1>}
       </main>
       {loaded.value &&
+        !isFullPage.value &&
         (selected.value ? (
           <Details key={selected.value} name={selected.value} />
         ) : (

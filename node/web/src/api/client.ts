@@ -3,7 +3,6 @@
 import type { DescMessage, DescMethodUnary, MessageInitShape, MessageShape } from "@bufbuild/protobuf";
 import { ConnectError } from "@connectrpc/connect";
 import { createGrpcWebTransport } from "@connectrpc/connect-web";
-import { plain } from "../model/wording";
 
 /** Longer than the directors' own deadline, whose error says more. */
 const TIMEOUT_MS = 20_000;
@@ -20,7 +19,7 @@ export async function call<I extends DescMessage, O extends DescMessage>(
 
 export function describe(error: unknown): string {
   const { cause, rawMessage } = ConnectError.from(error);
-  return cause instanceof TypeError ? "cannot reach `twinrail web`: check that it is running" : plain(rawMessage);
+  return cause instanceof TypeError ? "cannot reach `twinrail web`: check that it is running" : rawMessage;
 }
 
 export function sleep(ms: number): Promise<void> {

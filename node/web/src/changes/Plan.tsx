@@ -2,7 +2,7 @@
 
 import { ChangeType, type Effect } from "@v1/common";
 import type { JSX } from "preact";
-import { count, mbps, sentence, short } from "../model/format";
+import { count, mbps, short } from "../model/format";
 import type { Condition } from "../model/health";
 import { term } from "../model/wording";
 import { Badge, Callout, Limited } from "../ui/parts";
@@ -38,7 +38,7 @@ export function Plan({
         {(it) => <Callout tone={it.blocking ? "bad" : "warn"} text={`${it.blocking ? "Blocked: " : ""}${it.text}`} />}
       </Limited>
       <Limited items={plan.warnings} step={8}>
-        {(warning) => <Callout tone="warn" text={sentence(warning.text)} />}
+        {(warning) => <Callout tone="warn" text={warning.text} />}
       </Limited>
       {plan.pending && <p>The profile keeps running, and leaves its server as soon as nothing blocks it.</p>}
       <Limited items={groups} step={8}>
@@ -55,6 +55,7 @@ const BADGES: Partial<Record<ChangeType, Condition>> = {
 
 /** Drops the details of the protocol: epochs, and the intermediate state of a move. */
 function value(field: string, text = ""): string {
+  if (field === "description") return text || "none";
   if (field.endsWith("_mbps") && /^\d+$/.test(text)) return mbps(Number(text)) || "none";
   return text.replace(/ \(epoch \d+\)|^\S+ \(releasing(?:, then (\S+))?\)$/, "$1") || "none";
 }

@@ -3,7 +3,6 @@
 import { ClusterService } from "@v1/cluster";
 import { type ClusterProblem, ProblemService } from "@v1/problem";
 import { type Task, TaskAction, TaskKind, TaskService } from "@v1/task";
-import { sentence } from "../model/format";
 import { get } from "../model/store";
 import type { ActionProps } from "./Action";
 import type { Change } from "./change";
@@ -14,11 +13,11 @@ export function acknowledge({ name, text, acknowledgedBy }: ClusterProblem): Cha
   const withdraw = acknowledgedBy !== "";
   const effect = withdraw
     ? "The alert rules will report this problem again."
-    : "The problem stays listed until it clears, but the alert rules ignore it.";
+    : "The problem stays listed until it clears, but the alert rules ignore it unless it spreads or worsens.";
   return {
     title: withdraw ? "Withdraw acknowledgement" : "Acknowledge problem",
     verb: withdraw ? "Withdraw" : "Acknowledge",
-    warning: sentence(text),
+    warning: text,
     intro: effect,
     method: ProblemService.method.acknowledgeProblem,
     request: { name, withdraw },

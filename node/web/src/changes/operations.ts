@@ -11,7 +11,7 @@ import { VhbaService } from "@v1/vhba";
 import { VnicService } from "@v1/vnic";
 import type { Option } from "../forms/fields";
 import { short } from "../model/format";
-import { serverCondition, spareRole } from "../model/health";
+import { serverCondition, serverNotes } from "../model/health";
 import { type Adapter, all, isVnic } from "../model/store";
 import type { Change } from "./change";
 import { create, KINDS } from "./kinds";
@@ -24,7 +24,7 @@ function servers(except?: string): () => Option[] {
     all("servers")
       .filter((it) => it.name !== except)
       .map((it) => {
-        const notes = [spareRole(it), it.state !== ServerState.ONLINE && serverCondition(it)[1]].filter(Boolean);
+        const notes = [serverNotes(it), it.state !== ServerState.ONLINE && serverCondition(it)[1]].filter(Boolean);
         return [it.name, short(it.name) + (notes.length > 0 ? ` (${notes.join(", ")})` : "")];
       });
 }
@@ -160,6 +160,32 @@ export function refill(name: string): Change {
   const intro = "Moves back the profiles that a takeover or an evacuation took from it. Their services restart.";
   const method = ServerService.method.refillServer;
   return { title: `Refill server ${short(name)}`, verb: "Refill", intro, method, request: { name } };
+}
+
+export function setServerMaintenance(name: string, maintenance: boolean): Change {
+  const verb = maintenance ? "Begin maintenance" : "End maintenance";
+  return {
+    title: `${verb} of server ${short(name)}`,
+    verb,
+    intro: maintenance
+      ? "The server's own problems become informational, and it is not chosen as a spare. Its profiles stay: evacuate or stop them before you power it off."
+      : "The server's problems get their usual severity again. If it is a spare, the cluster can choose it again.",
+    method: ServerService.method.updateServer,
+    request: { server: { name, maintenance }, update_mask: "maintenance" },
+  };
+}
+
+export function confirmOff(machine: "server" | "director", name: string): Change {
+  return {
+    title: `Confirm that ${machine} ${short(name)} is off`,
+    verb: "Confirm off",
+    danger: true,
+    warning: `Check the power of ${short(name)} yourself first. A false confirmation can destroy data.`,
+    intro: `Moves then no longer wait for its quorum grace. This does not power the ${machine} off, and ends when it returns.`,
+    confirmation: short(name),
+    method: machine === "server" ? ServerService.method.confirmServerOff : DirectorService.method.confirmDirectorOff,
+    request: { name },
+  };
 }
 
 export function drain(name: string): Change {

@@ -373,7 +373,7 @@ export const user: Field[] = [
     label: "Roles",
     options: () => ROLES,
     wide,
-    hint: "Every role can read everything.",
+    hint: "Every role can read everything except the profiles' logs.",
   },
 ];
 

@@ -6,7 +6,7 @@ import { type Signal, signal } from "@preact/signals";
 import { describe, sleep } from "../api/client";
 import { type Draft, type Errors, type Field, fromDraft, locate, REQUIRED, toDraft } from "../forms/fields";
 import { BadRequestSchema, ErrorInfoSchema } from "../gen/error_details_pb";
-import { plain, term } from "../model/wording";
+import { term } from "../model/wording";
 import { type Change, current, type Result, send } from "./change";
 
 const RETRY_MS = 500;
@@ -138,7 +138,7 @@ export class Submission {
     for (const { field, description } of error.findDetails(BadRequestSchema).flatMap((it) => it.fieldViolations)) {
       const path = locate(this.fields, this.draft.value, field);
       const subject = path ? "" : `${term(field.slice(field.lastIndexOf(".") + 1))}: `;
-      errors[path] = [errors[path], subject + plain(description)].filter(Boolean).join("; ");
+      errors[path] = [errors[path], subject + description].filter(Boolean).join("; ");
     }
     const reason = error.findDetails(ErrorInfoSchema)[0]?.reason;
     const name = reason?.endsWith("_EXISTS") ? this.fields.find((it) => it.key.endsWith("_id")) : undefined;

@@ -1,13 +1,15 @@
-// A line chart over time, with a dashed mark at each failover.
+// A line chart over time, with a dashed mark at each failover and a band at each stall. The style sheet sets its size.
 
 import type { JSX } from "preact";
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import uPlot from "uplot";
 import "uplot/dist/uPlot.min.css";
+import { duration } from "../model/format";
 import { themeChanges } from "../ui/theme";
-import { isolated, type Values } from "./series";
+import { isolated, peak, type Values } from "./series";
 
-const HEIGHT = 130;
+/** One step can be narrower than a pixel. */
+const MIN_BAND_PIXELS = 4;
 const minutes = new Intl.DateTimeFormat(undefined, { timeStyle: "short", hourCycle: "h23" });
 const seconds = new Intl.DateTimeFormat(undefined, { timeStyle: "medium", hourCycle: "h23" });
 
@@ -17,19 +19,23 @@ interface Props {
   times: number[];
   lines: Record<string, Values>;
   marks: number[];
+  /** For each time. Stalls are not a line, because their scale would flatten the latency. */
+  stallMs?: number[];
   /** The least height of the axis, so that an idle resource has a flat line. */
   floor: number;
   format(value: number): string;
 }
 
 export function Chart(props: Props): JSX.Element {
-  const { title, times, lines, format } = props;
+  const { title, times, lines, stallMs = [], format } = props;
   const frame = useRef<HTMLDivElement>(null);
   const [hovered, setHovered] = useState<number>();
   useLayoutEffect(() => {
     const element = frame.current as HTMLDivElement;
     const plot = new uPlot(options(element, props, setHovered), [times, ...Object.values(lines)], element);
-    const observer = new ResizeObserver(() => plot.setSize({ width: element.clientWidth, height: HEIGHT }));
+    const observer = new ResizeObserver(() =>
+      plot.setSize({ width: element.clientWidth, height: element.clientHeight }),
+    );
     observer.observe(element);
     return () => {
       observer.disconnect();
@@ -38,12 +44,13 @@ export function Chart(props: Props): JSX.Element {
   }, [times, themeChanges.value]);
 
   function reading(values: Values): string {
-    const value = hovered === undefined ? Math.max(...values.map(Number)) : values[hovered];
+    const value = hovered === undefined ? peak(values) : values[hovered];
     return typeof value === "number" ? format(value) : "no data";
   }
+  const stall = hovered === undefined ? peak(stallMs) : stallMs[hovered];
   return (
     <figure class="chart" aria-label={title}>
-      <div ref={frame} style={{ height: `${HEIGHT}px` }} />
+      <div ref={frame} class="plot" />
       <figcaption class="inline">
         <small>{hovered === undefined ? "Peak" : seconds.format(1000 * Number(times[hovered]))}</small>
         {Object.entries(lines).map(([label, values], at) => (
@@ -51,6 +58,7 @@ export function Chart(props: Props): JSX.Element {
             {label} {reading(values)}
           </small>
         ))}
+        {stall ? <small class="key stall">stall {duration(stall)}</small> : null}
       </figcaption>
     </figure>
   );
@@ -67,6 +75,7 @@ function colour(parent: HTMLElement, className: string, variable: string): strin
 
 function options(element: HTMLElement, props: Props, onHover: (index?: number) => void): uPlot.Options {
   const markColour = colour(element, "", "--warn");
+  const stallColour = colour(element, "", "--bad");
   const axis: uPlot.Axis = {
     stroke: colour(element, "", "--muted"),
     font: "11px system-ui, sans-serif",
@@ -79,21 +88,39 @@ function options(element: HTMLElement, props: Props, onHover: (index?: number) =
   });
   return {
     width: element.clientWidth,
-    height: HEIGHT,
+    height: element.clientHeight,
     padding: [8, 16, 0, 0],
     legend: { show: false },
     cursor: { y: false, drag: { x: false } },
     scales: { y: { range: (_plot, _min, max) => [0, Math.max(1.1 * max, props.floor)] } },
     axes: [
       { ...axis, size: 22, space: 48, values: (_plot, ticks) => ticks.map((tick) => minutes.format(1000 * tick)) },
-      { ...axis, size: 62, space: 24, values: (_plot, ticks) => ticks.map(props.format) },
+      {
+        ...axis,
+        size: 62,
+        space: (_plot, _axis, _min, _max, height) => Math.max(24, height / 8),
+        values: (_plot, ticks) => ticks.map(props.format),
+      },
     ],
     series: [{}, ...lines],
     hooks: {
-      drawAxes: [(plot) => drawMarks(plot, props.marks, markColour)],
+      drawAxes: [(plot) => drawStalls(plot, props, stallColour), (plot) => drawMarks(plot, props.marks, markColour)],
       setCursor: [(plot) => onHover(plot.cursor.idx ?? undefined)],
     },
   };
+}
+
+function drawStalls(plot: uPlot, { times, stallMs = [] }: Props, fill: string): void {
+  const { ctx, bbox } = plot;
+  const width = Math.max(bbox.width / (times.length - 1), MIN_BAND_PIXELS * devicePixelRatio);
+  ctx.save();
+  ctx.fillStyle = fill;
+  ctx.globalAlpha = 0.6;
+  ctx.beginPath();
+  for (const time of times.filter((_, at) => stallMs[at]))
+    ctx.rect(plot.valToPos(time, "x", true) - width / 2, bbox.top, width, bbox.height);
+  ctx.fill();
+  ctx.restore();
 }
 
 function drawMarks(plot: uPlot, marks: number[], stroke: string): void {

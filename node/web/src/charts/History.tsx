@@ -6,7 +6,9 @@ import { useMemo, useState } from "preact/hooks";
 import { call } from "../api/client";
 import { duration, rate, short, time } from "../model/format";
 import { isOldDirector } from "../model/problems";
-import { Callout, Limited, Ref, Section } from "../ui/parts";
+import { isFullPage, selected } from "../model/route";
+import { get } from "../model/store";
+import { BackToDetails, Callout, Limited, PageHead, Ref, Section } from "../ui/parts";
 import { useLoad } from "../ui/useLoad";
 import { Chart } from "./Chart";
 import { toSeries } from "./series";
@@ -16,19 +18,46 @@ const DAY = { label: "Day", span: HistorySpan.DAY, seconds: 86_400, refreshMs: 6
 const FLOOR_BITS_PER_SECOND = 1000;
 const FLOOR_LATENCY_MS = 1;
 
-/** For a network, `directors` are those that have an uplink to it. */
-export function History({ resource, directors }: { resource: string; directors?: string[] }): JSX.Element | null {
-  const [period, setPeriod] = useState(HOUR);
-  const [director, setDirector] = useState("");
+export function History({ resource }: { resource: string }): JSX.Element | null {
   if (isOldDirector.value) return null;
   return (
     <Section title="History">
+      <Viewer resource={resource} />
+    </Section>
+  );
+}
+
+export function HistoryPage(): JSX.Element {
+  return (
+    <>
+      <PageHead
+        title={`History of ${short(selected.value)}`}
+        about="A dashed line marks a failover or move, and a red band a stalled disk."
+      >
+        <BackToDetails />
+      </PageHead>
+      <Viewer resource={selected.value} />
+    </>
+  );
+}
+
+function Viewer({ resource }: { resource: string }): JSX.Element {
+  const [period, setPeriod] = useState(HOUR);
+  const [director, setDirector] = useState("");
+  const directors = (get("lans", resource) ?? get("sans", resource))?.uplinks.map((uplink) => uplink.director);
+  return (
+    <>
       <div class="inline">
         {[HOUR, DAY].map((choice) => (
           <button key={choice.label} type="button" aria-pressed={choice === period} onClick={() => setPeriod(choice)}>
             {choice.label}
           </button>
         ))}
+        {!isFullPage.value && (
+          <a class="button" href={`#/history/${resource}`}>
+            Full page
+          </a>
+        )}
         {directors && (
           <select aria-label="Uplink" value={director} onChange={(event) => setDirector(event.currentTarget.value)}>
             <option value="">All uplinks</option>
@@ -41,7 +70,7 @@ export function History({ resource, directors }: { resource: string; directors?:
         )}
       </div>
       <Charts key={period.label + director} resource={resource} director={director} period={period} />
-    </Section>
+    </>
   );
 }
 
@@ -55,7 +84,7 @@ function Charts({ period, ...subject }: { resource: string; director: string; pe
   const series = useMemo(() => history && toSeries(history, period.seconds, Date.now() / 1000), [history]);
   if (error) return <Callout tone="warn" text={`Cannot read the history: ${error}`} />;
   if (!history || !series) return <p class="muted">Loading…</p>;
-  const { times, sent, received, latencyMs } = series;
+  const { times, sent, received, latencyMs, stallMs } = series;
   const common = { times, marks: history.marks.map((mark) => Number(mark.time?.seconds)) };
   return (
     <>
@@ -71,11 +100,12 @@ function Charts({ period, ...subject }: { resource: string; director: string; pe
       ) : (
         <p class="muted">There are no measurements for this period.</p>
       )}
-      {latencyMs.some((value) => value !== null) && (
+      {(latencyMs.some((value) => value !== null) || stallMs.some(Boolean)) && (
         <Chart
           {...common}
           title="Disk latency"
           lines={{ "disk latency": latencyMs }}
+          stallMs={stallMs}
           floor={FLOOR_LATENCY_MS}
           format={duration}
         />

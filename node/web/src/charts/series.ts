@@ -11,6 +11,8 @@ export interface Series {
   sent: Values;
   received: Values;
   latencyMs: Values;
+  /** 0 where there was no stall. */
+  stallMs: number[];
 }
 
 /** Has an entry for every step of the span, so that an interval without a measurement is a gap and not a slope. */
@@ -28,6 +30,7 @@ export function toSeries(history: History, spanSeconds: number, nowSeconds: numb
     sent: points.map((point) => (point ? Number(point.sentBitsPerSecond) : null)),
     received: points.map((point) => (point ? Number(point.receivedBitsPerSecond) : null)),
     latencyMs: points.map((point) => (point?.latencyUs === undefined ? null : point.latencyUs / 1000)),
+    stallMs: points.map((point) => point?.stallMs ?? 0),
   };
 }
 
@@ -35,4 +38,8 @@ export function toSeries(history: History, spanSeconds: number, nowSeconds: numb
 export function isolated(values: Values): number[] {
   const has = (at: number): boolean => typeof values[at] === "number";
   return [...values.keys()].filter((at) => has(at) && !has(at - 1) && !has(at + 1));
+}
+
+export function peak(values: Values): number | null {
+  return values.some((value) => value !== null) ? Math.max(...values.map(Number)) : null;
 }

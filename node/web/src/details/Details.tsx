@@ -1,6 +1,7 @@
 // The panel with the details of the selected resource, and what can be done with it.
 
 import { ApplicationState, OnServerLoss } from "@v1/application";
+import { ServerState } from "@v1/common";
 import { AdminState } from "@v1/director";
 import type { Lan } from "@v1/lan";
 import type { Profile } from "@v1/profile";
@@ -13,6 +14,7 @@ import type { Change } from "../changes/change";
 import { edit, kindOf, remove, rename } from "../changes/kinds";
 import {
   cancelRelease,
+  confirmOff,
   deployTemplate,
   drain,
   evacuate,
@@ -23,15 +25,17 @@ import {
   restart,
   resume,
   setMaintenance,
+  setServerMaintenance,
   start,
   stop,
   undeploy,
 } from "../changes/operations";
 import { History } from "../charts/History";
+import { mayReadLogs } from "../log/LogPage";
 import { capital, short } from "../model/format";
 import { uplinkCondition } from "../model/health";
 import { href, select } from "../model/route";
-import { type Adapter, find, openTasks, origins, profilesOn, usedBy } from "../model/store";
+import { type Adapter, find, openTasks, origins, profilesOn, statusOf, usedBy } from "../model/store";
 import { POOL_COLUMNS, QOS_COLUMNS, USER_COLUMNS } from "../pages/columns";
 import { ProblemsOf } from "../status/problems";
 import { TaskCards } from "../status/tasks";
@@ -77,6 +81,11 @@ export function Details({ name }: { name: string }): JSX.Element {
           {Object.entries(operations).map(
             ([label, change]) => change && <Action key={label} kind={kind} label={label} change={change} />,
           )}
+          {resource.$typeName === "twinrail.v1.Profile" && mayReadLogs() && (
+            <a class="button" href={`#/log/${name}`}>
+              Log
+            </a>
+          )}
           <Action kind={kind} label="Edit" change={() => edit(kind, name)} />
           <Action kind={kind} label="Rename" change={() => rename(kind, name)} />
           {!operations.Undeploy && (
@@ -98,12 +107,17 @@ function describe(it?: Resource | Adapter): [JSX.Element, Operations?] {
       return view(<ServerDetails server={it} />, {
         Evacuate: profilesOn.value.has(it.name) && (() => evacuate(it.name)),
         Refill: (it.evacuated || origins.value.has(it.name)) && (() => refill(it.name)),
+        [it.maintenance ? "End maintenance" : "Begin maintenance"]: () =>
+          setServerMaintenance(it.name, !it.maintenance),
+        "Confirm off": it.state === ServerState.OFFLINE && !it.confirmedOff && (() => confirmOff("server", it.name)),
       });
     case "twinrail.v1.Director":
-      return view(
-        <DirectorDetails director={it} />,
-        it.adminState === AdminState.DRAINED ? { Resume: () => resume(it.name) } : { Drain: () => drain(it.name) },
-      );
+      return view(<DirectorDetails director={it} />, {
+        Drain: it.adminState !== AdminState.DRAINED && (() => drain(it.name)),
+        Resume: it.adminState === AdminState.DRAINED && (() => resume(it.name)),
+        "Confirm off":
+          statusOf(it.name)?.alive === false && !it.confirmedOff && (() => confirmOff("director", it.name)),
+      });
     case "twinrail.v1.Profile":
       return view(<ProfileDetails profile={it} />, {
         [it.binding ? "Move" : "Deploy"]: () => place(it),
@@ -180,7 +194,7 @@ function NetworkDetails({ network }: { network: Lan | San }): JSX.Element {
         <Facts of={{ "CHAP user": network.chap?.user ?? "none", Disks: Object.keys(network.disks).join(", ") }} />
       )}
       <Facts of={limitFacts(network)} />
-      <History resource={network.name} directors={network.uplinks.map((uplink) => uplink.director)} />
+      <History resource={network.name} />
       {network.uplinks.map(({ director, port }) => (
         <Section key={director} title={`Uplink of ${short(director)}`}>
           <Facts

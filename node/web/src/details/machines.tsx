@@ -9,8 +9,8 @@ import { call } from "../api/client";
 import { History } from "../charts/History";
 import { ProfileCard } from "../fabric/ProfileCard";
 import { capital, labels, mbps, rate, size, words } from "../model/format";
-import { directorCondition, serverCondition, spareRole, uplinkCondition } from "../model/health";
-import { pathCondition, pathFigures } from "../model/paths";
+import { directorCondition, serverCondition, serverPath, spareRole, uplinkCondition } from "../model/health";
+import { pathFigures } from "../model/paths";
 import { all, profilesOn, statusOf, traffic } from "../model/store";
 import { Badge, Facts, Home, Limited, Problems, Ref, Section } from "../ui/parts";
 import { useLoad } from "../ui/useLoad";
@@ -45,7 +45,7 @@ function Paths({ server }: { server: Server }): JSX.Element {
               <Home director={director} />
               <span class="inline">
                 {paths.map((path) => (
-                  <Badge key={path.rail} is={pathCondition(path)} />
+                  <Badge key={path.rail} is={serverPath(server, path)} />
                 ))}
               </span>
             </div>
@@ -64,7 +64,10 @@ export function ServerDetails({ server }: { server: Server }): JSX.Element {
   return (
     <>
       {/* The list of problems names the culprit of a bad path, and the paths below show the rest. */}
-      <Problems of={server.problemDetails.filter(({ reason }) => reason !== Reason.PATH_DEGRADED)} />
+      <Problems
+        tone={server.maintenance ? "idle" : "warn"}
+        of={server.problemDetails.filter(({ reason }) => reason !== Reason.PATH_DEGRADED)}
+      />
       {profiles.length > 0 && (
         <Section title="Profiles">
           <Limited items={profiles} step={8}>
@@ -75,6 +78,7 @@ export function ServerDetails({ server }: { server: Server }): JSX.Element {
       <Facts
         of={{
           State: <Badge is={serverCondition(server)} />,
+          Maintenance: server.maintenance && "its problems are informational, and it is not chosen as a spare",
           Role: server.spare ? "Hot spare" : capital(spareRole(server)),
           "Same machine": beside && <Ref to={beside.name} />,
           Memory:

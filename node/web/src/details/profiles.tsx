@@ -14,11 +14,11 @@ import { addVhba, addVnic } from "../changes/operations";
 import { History } from "../charts/History";
 import { AdapterList } from "../fabric/ProfileCard";
 import { seconds } from "../forms/notations";
-import { mountText, onFailureText } from "../model/application";
-import { labels, rate, short, size, words } from "../model/format";
+import { checkText, mountText, onFailureText } from "../model/application";
+import { labels, rate, short, size, time, words } from "../model/format";
 import { adapterCondition, profileCondition, spareCondition } from "../model/health";
 import { type Adapter, all, get, isVnic, profileOf } from "../model/store";
-import { Badge, Callout, Facts, Home, Problems, Ref, Refs, Section } from "../ui/parts";
+import { Badge, Callout, Facts, Home, Message, Problems, Ref, Refs, Section } from "../ui/parts";
 import { Gauge } from "../ui/Rate";
 import { useLoad } from "../ui/useLoad";
 import { Enforcement, restrictionFacts } from "./restrictions";
@@ -73,6 +73,18 @@ function vhbaFacts({ san, qosPolicy, lunMask }: Vhba | VhbaTemplate): FactList {
   return { SAN: ref(san), "QoS policy": ref(qosPolicy), LUNs: lunMask.join(", ") || "all" };
 }
 
+function connectionFacts({ initiatorName, path }: Vhba): FactList {
+  return {
+    "Stand-in": path?.standIn && (
+      <>
+        <Home director={path.director} /> serves it in place of its home
+      </>
+    ),
+    Transport: path?.rdmaFailure && `TCP instead of RDMA: ${path.rdmaFailure}`,
+    "iSCSI initiator": initiatorName && <code>{initiatorName}</code>,
+  };
+}
+
 export function ProfileDetails({ profile }: { profile: Profile }): JSX.Element {
   const { name, binding, application, lastMove } = profile;
   const { value } = useLoad(() => call(ProfileService.method.getProfile, { name, staleOk: true }), [profile.etag]);
@@ -80,12 +92,22 @@ export function ProfileDetails({ profile }: { profile: Profile }): JSX.Element {
   return (
     <>
       <Problems of={[...(value?.binding?.blockers ?? []), ...(application?.steps.map((it) => it.problem) ?? [])]} />
-      <Callout tone="bad" text={application?.recoveryProblem?.text} />
+      <Callout
+        tone={profile.maintenance || profile.stopped ? "warn" : "bad"}
+        text={application?.recoveryProblem?.text}
+      />
       <Problems of={application?.warnings ?? []} />
       <Facts
         of={{
           State: <Badge is={profileCondition(profile)} />,
           Stopped: profile.stopped && "until you start the service",
+          Check: application?.check && checkText(application.check),
+          "Last failure": application?.lastFailure && (
+            <>
+              <Message text={application.lastFailure.text} />
+              <small class="description">{time(application.lastFailureTime)}</small>
+            </>
+          ),
           Restarts: application?.restarts,
           Server: ref(binding?.server),
           "Displaced from": binding && binding.displacedFrom.length > 0 && <Refs to={binding.displacedFrom} />,
@@ -147,6 +169,7 @@ export function AdapterDetails({ adapter }: { adapter: Adapter }): JSX.Element {
           Home: home?.director && <Home director={home.director} />,
           Successors: home?.successors.map(short).join(", "),
           Fallbacks: home?.fallbacks.map(short).join(", "),
+          ...(!isVnic(live) && connectionFacts(live)),
           ...settings,
           Sends: flowFact(traffic, traffic?.fromServer),
           Receives: flowFact(traffic, traffic?.toServer),

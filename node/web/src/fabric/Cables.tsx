@@ -3,7 +3,7 @@
 import type { JSX } from "preact";
 import type { Tone } from "../model/health";
 
-const STATES: Partial<Record<Tone, string>> = { good: "up", warn: "partly down", bad: "down" };
+const STATES: Partial<Record<Tone, string>> = { good: "up", warn: "not fully up", bad: "down" };
 
 export function Cables({ a, b }: { a: Tone; b: Tone }): JSX.Element {
   const label = `Rail A ${STATES[a] ?? "unknown"}, rail B ${STATES[b] ?? "unknown"}`;

@@ -57,7 +57,7 @@ export function Fabric(): JSX.Element {
         )}
       </PageHead>
       {isEmpty.value && <FirstRun />}
-      <div class="fabric">
+      <div class={isAsking.value ? "fabric asking" : "fabric"}>
         <Core />
         <div class="rail-names" aria-hidden="true">
           <span>Rail A</span>

@@ -7,8 +7,8 @@ import type { JSX } from "preact";
 import { useEffect } from "preact/hooks";
 import { call } from "../api/client";
 import { keyValues } from "../forms/notations";
-import { count, sentence, short } from "../model/format";
-import { Badge, Callout, Filter, Limited, Prose, Ref, Section } from "../ui/parts";
+import { count, short } from "../model/format";
+import { Badge, Callout, Filter, Limited, Message, Ref, Section } from "../ui/parts";
 import { useLoad } from "../ui/useLoad";
 import { answer, chosen, forecastCondition } from "./whatIf";
 
@@ -36,7 +36,7 @@ export function Forecast(): JSX.Element {
       <h2 id="forecast">What if</h2>
       <p class="muted">Select the servers and directors that lose power, or give their label. Nothing is changed.</p>
       <Filter label="Label, such as rack=r1" text={label} />
-      <div aria-live="polite">
+      <div class="section" aria-live="polite">
         <Callout tone="bad" text={error} />
         {response && <Result response={response} />}
       </div>
@@ -49,6 +49,7 @@ function Result({ response }: { response: WhatIfResponse }): JSX.Element {
   const affected = profiles
     .filter(({ result, problem }) => result !== ForecastResult.CONTINUES || problem)
     .sort((one, other) => other.result - one.result);
+  const unaffected = profiles.length - affected.length;
   const machines = [...servers, ...directors].map(short).join(", ");
   const quorum = `${quorumRemains ? "remains" : "is lost"}: ${remainingVoters} of ${count(voters, "voter")}`;
   return (
@@ -64,13 +65,13 @@ function Result({ response }: { response: WhatIfResponse }): JSX.Element {
               </div>
               {forecast.problem && (
                 <small>
-                  <Prose text={sentence(forecast.problem.text)} />
+                  <Message text={forecast.problem.text} />
                 </small>
               )}
             </div>
           )}
         </Limited>
-        <p class="muted">{count(profiles.length - affected.length, "profile")} would continue as before.</p>
+        {unaffected > 0 && <p class="muted">{count(unaffected, "profile")} would continue as before.</p>}
       </Section>
     </>
   );

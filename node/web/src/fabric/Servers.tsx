@@ -5,7 +5,7 @@ import { Rail } from "@v1/common";
 import type { Server } from "@v1/server";
 import type { JSX } from "preact";
 import { short } from "../model/format";
-import { profileCondition, serverCondition, serverRail, spareCondition, spareRole, type Tone } from "../model/health";
+import { profileCondition, serverCondition, serverNotes, serverRail, spareCondition, type Tone } from "../model/health";
 import { href, selected } from "../model/route";
 import { all, get, profileOf, profilesOn } from "../model/store";
 import { Icon } from "../ui/Icon";
@@ -59,6 +59,7 @@ function Card({ server }: { server: Server }): JSX.Element {
       <Cables {...cablesOf(server)} />
       <div
         class={`card machine server ${toneOf(server)} ${server.spare ? "spare" : ""}`}
+        data-maintenance={server.maintenance}
         aria-current={focused.value === server.name}
         data-lost={isLost}
       >
@@ -69,7 +70,7 @@ function Card({ server }: { server: Server }): JSX.Element {
           onClick={(event) => onMachineClick(event, server.name)}
         >
           <b class="clip">{short(server.name)}</b>
-          <small>{spareRole(server)}</small>
+          <small>{serverNotes(server)}</small>
           <Badge is={isLost ? ["bad", "if lost"] : serverCondition(server)} />
         </a>
         <Limited items={profiles} step={4}>
@@ -90,6 +91,7 @@ interface Summary {
   a: Tone;
   b: Tone;
   spare: boolean;
+  maintenance: boolean;
   covered: boolean;
   current: boolean;
   isLost: boolean;
@@ -98,18 +100,24 @@ interface Summary {
 }
 
 function summarize(server: Server): Summary {
-  const { name, spare } = server;
+  const { name, spare, maintenance } = server;
   const profiles = profilesOn.value.get(name) ?? [];
   const covered = profiles.length > 0 && profiles.every((it) => spareCondition(it)?.[0] === "good");
   const homes = JSON.stringify([...countHomes(profiles)].sort(([a], [b]) => (a < b ? -1 : 1)));
   const [current, isLost] = [focused.value === name, lost.value.has(name)];
-  return { name, tone: toneOf(server), ...cablesOf(server), spare, covered, current, isLost, homes };
+  return { name, tone: toneOf(server), ...cablesOf(server), spare, maintenance, covered, current, isLost, homes };
 }
 
-function Tile({ name, tone, a, b, spare, covered, current, isLost, homes }: Summary): JSX.Element {
+function Tile({ name, tone, a, b, spare, maintenance, covered, current, isLost, homes }: Summary): JSX.Element {
   const shares: [string, number][] = JSON.parse(homes);
   const troubled = tone === "bad" || tone === "warn";
-  const notes = [short(name), spare && "spare", covered && "covered by a spare", troubled && "needs attention"];
+  const notes = [
+    short(name),
+    spare && "spare",
+    maintenance && "in maintenance",
+    covered && "covered by a spare",
+    troubled && "needs attention",
+  ];
   const title = [...notes, ...shares.map(([it, number]) => `${number} on ${short(it) || "no director"}`)]
     .filter(Boolean)
     .join(", ");
@@ -118,6 +126,7 @@ function Tile({ name, tone, a, b, spare, covered, current, isLost, homes }: Summ
       <Cables a={a} b={b} />
       <a
         class={`card machine tile ${tone} ${spare ? "spare" : ""}`}
+        data-maintenance={maintenance}
         href={href(name)}
         title={title}
         aria-current={current}

@@ -51,7 +51,16 @@ export class Replica {
   }
 }
 
-const STATUS_FIELDS = new Set(["state", "paths", "problemDetails", "version", "applications", "bandwidth", "usage"]);
+const STATUS_FIELDS = new Set([
+  "state",
+  "paths",
+  "problemDetails",
+  "version",
+  "applications",
+  "bandwidth",
+  "usage",
+  "confirmedOff",
+]);
 
 function withStatus(resource: Resource, source: Resource): Resource {
   if (resource.$typeName === "twinrail.v1.Profile") return profileWithStatus(resource, source as Profile);

@@ -32,7 +32,15 @@ export function capital(text: string): string {
   return /^v[A-Z]/.test(text) ? text : text.charAt(0).toUpperCase() + text.slice(1);
 }
 
-/** Adds a full stop, and a capital unless the text begins with a name such as `d1` or `iSCSI`. */
+/** Other first words may be names. */
+const OPENING = /^(an|the|there|this|no|cannot|server|director|profile|service|mount|rail|pool|access list) /;
+
+/** A message of the API may quote a service or a user anywhere, so at most its first letter is changed. */
+export function message(text: string): string {
+  return OPENING.test(text) ? capital(text) : text;
+}
+
+/** For Twinrail's own advice. Adds a full stop, and a capital unless the text begins with a name such as `d1`. */
 export function sentence(text: string): string {
   const start = /^[a-z]+[ ,]/.test(text) ? capital(text) : text;
   return /[^.?!]$/.test(text) ? `${start}.` : start;

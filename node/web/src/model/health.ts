@@ -2,7 +2,7 @@
 
 import { OnServerLoss } from "@v1/application";
 import { UplinkState } from "@v1/cluster";
-import { DeviceState, type Rail, ServerState } from "@v1/common";
+import { DeviceState, type Rail, type ServerPath, ServerState } from "@v1/common";
 import { AdminState, type Director, DirectorRole } from "@v1/director";
 import type { Lan } from "@v1/lan";
 import { BindingState, type Profile } from "@v1/profile";
@@ -12,8 +12,9 @@ import type { Server } from "@v1/server";
 import { applicationCondition } from "./application";
 import { last, short, words } from "./format";
 import { pathCondition } from "./paths";
+import { excuse, offlineCondition } from "./planned";
 import { doubt, noQuorum, problemIndex } from "./problems";
-import { type Adapter, adaptersOf, all, cluster, get, profileOf, statusOf } from "./store";
+import { type Adapter, adaptersOf, all, cluster, get, profileOf, profilesOn, statusOf } from "./store";
 import { judge } from "./verdict";
 
 export type Tone = "good" | "busy" | "warn" | "bad" | "idle";
@@ -45,31 +46,52 @@ export function networkCondition({ name, uplinks }: Lan | San): Condition {
 }
 
 export function adapterCondition(adapter: Adapter): Condition {
-  return judged(adapter.name, adapterState(adapter));
+  return judged(adapter.name, excused(adapterState(adapter), get("profiles", profileOf(adapter.name))));
 }
 
 export function profileCondition(profile: Profile): Condition {
-  return judged(profile.name, profileState(profile));
+  return judged(profile.name, excused(profileState(profile), profile));
 }
 
-function serverState({ state }: Server): Condition {
+function excused(own: Condition, profile?: Profile): Condition {
+  return excuse(own, profile, get("servers", profile?.binding?.server ?? ""));
+}
+
+function isDrained(director: string): boolean {
+  return get("directors", director)?.adminState === AdminState.DRAINED;
+}
+
+function serverState(server: Server): Condition {
+  const { name, state, maintenance } = server;
   if (state === ServerState.ONLINE) return ["good", "online"];
-  if (state === ServerState.DEGRADED) return ["warn", "degraded"];
-  if (state === ServerState.OFFLINE) return ["bad", "offline"];
+  if (state === ServerState.DEGRADED) return [maintenance ? "idle" : "warn", "degraded"];
+  if (state === ServerState.OFFLINE) return offlineCondition(server, profilesOn.value.get(name) ?? []);
   return ["idle", state === ServerState.UNCLAIMED ? "not joined" : "unknown"];
+}
+
+/** The tone of a server's cable or path that is down. */
+function downTone(server: Server): Tone {
+  if (server.state === ServerState.OFFLINE) return serverState(server)[0];
+  return server.maintenance ? "warn" : "bad";
+}
+
+export function serverPath(server: Server, path: ServerPath): Condition {
+  const [tone, text] = pathCondition(path);
+  if (path.up) return [tone, text];
+  return [isDrained(path.director) && !statusOf(path.director)?.alive ? "idle" : downTone(server), text];
 }
 
 /** Paths to directors that are down say nothing about the server's cable. */
 export function serverRail(server: Server, rail: Rail): Tone {
   const paths = server.paths.filter((it) => it.rail === rail && statusOf(it.director)?.alive);
-  if (paths.length === 0) return server.state === ServerState.OFFLINE ? "bad" : "idle";
+  if (paths.length === 0) return server.state === ServerState.OFFLINE ? downTone(server) : "idle";
   if (paths.every((path) => pathCondition(path)[0] === "good")) return doubt.value ? "idle" : "good";
-  return paths.some((it) => it.up) ? "warn" : "bad";
+  return paths.some((it) => it.up) ? "warn" : downTone(server);
 }
 
 /** A director's cable works if any path through it is up. */
 export function directorRail(director: string, rail: Rail): Tone {
-  if (statusOf(director)?.alive === false) return "bad";
+  if (statusOf(director)?.alive === false) return isDrained(director) ? "idle" : "bad";
   const among = cluster.value?.directors.flatMap((it) => (it.alive ? it.paths : [])) ?? [];
   const own = among.filter((it) => it.rail === rail && (it.director === director || it.peer === director));
   const reaches = ({ paths }: Server): boolean =>
@@ -78,14 +100,15 @@ export function directorRail(director: string, rail: Rail): Tone {
   return own.length > 0 ? "bad" : "idle";
 }
 
-function directorState({ name, adminState, role }: Director): Condition {
+function directorState({ name, confirmedOff, role }: Director): Condition {
   const status = statusOf(name);
   if (!status) return ["idle", "unknown"];
-  if (!status.alive) return ["bad", "down"];
+  const drained = isDrained(name);
+  const down = confirmedOff ? "confirmed off" : "down";
+  if (!status.alive) return drained ? ["idle", `drained, ${down}`] : ["bad", down];
   if (noQuorum.value && name === cluster.value?.answeredBy) return ["bad", "no quorum"];
-  if (status.standsStill) return ["bad", "no lease"];
-  if (adminState === AdminState.DRAINED)
-    return ["warn", status.adapters > 0 ? `draining, ${status.adapters} left` : "drained"];
+  if (status.standsStill) return [drained ? "warn" : "bad", "no lease"];
+  if (drained) return ["warn", status.adapters > 0 ? `draining, ${status.adapters} left` : "drained"];
   return ["good", words(DirectorRole[role])];
 }
 
@@ -144,6 +167,10 @@ function profileState(profile: Profile): Condition {
 export function spareRole({ spare, sharedSpare, evacuated }: Server): string {
   if (sharedSpare) return evacuated ? "evacuated" : "shared spare";
   return spare ? "spare" : "";
+}
+
+export function serverNotes(server: Server): string {
+  return [spareRole(server), server.maintenance && "maintenance"].filter(Boolean).join(", ");
 }
 
 /** Undefined if the profile does not ask for a spare. */

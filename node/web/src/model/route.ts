@@ -1,6 +1,7 @@
 // The address bar: `#/PAGE`, or `#/PAGE/RESOURCE` with the details of a resource beside the page.
+// `#/log/RESOURCE` and `#/history/RESOURCE` give the whole page to the resource.
 
-import { computed, signal } from "@preact/signals";
+import { computed, effect, signal } from "@preact/signals";
 
 const hash = signal(location.hash);
 addEventListener("hashchange", () => {
@@ -10,8 +11,16 @@ addEventListener("hashchange", () => {
 export const page = computed(() => hash.value.split("/")[1] || "fabric");
 export const selected = computed(() => hash.value.split("/").slice(2).join("/"));
 
+export const isFullPage = computed(() => page.value === "log" || page.value === "history");
+
+/** The page beside which details open. Links on a full page lead back to it. */
+const basePage = signal("fabric");
+effect(() => {
+  if (!isFullPage.value) basePage.value = page.value;
+});
+
 export function href(resource: string): string {
-  return `#/${page.value}${resource && "/"}${resource}`;
+  return `#/${basePage.value}${resource && "/"}${resource}`;
 }
 
 export function select(resource: string): void {

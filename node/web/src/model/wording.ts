@@ -1,8 +1,8 @@
-// Translates the API's field names, codes and durations into the words of the UI.
+// Translates the API's field names and codes into the words of the UI.
 
-import { duration, words } from "./format";
+import { words } from "./format";
 
-/** The fields whose names are not their labels, or that the API's messages mention. */
+/** The fields whose names are not their labels. */
 const FIELDS = new Map(
   Object.entries({
     min_mbps: "guarantee",
@@ -25,21 +25,11 @@ const FIELDS = new Map(
   }),
 );
 
-const MS_PER_UNIT: Record<string, number> = { s: 1000, ms: 1, µs: 0.001 };
-
 /** A field name or a reason code in words: `VLAN_MTU_TOO_LOW` becomes `VLAN MTU too low`. */
 export function term(name: string): string {
   return (FIELDS.get(name) ?? words(name))
     .replace(/\b(api|mac|mtu|v?lan|san|ww[pn]?n|ip|lun|chap)(?=s?\b)/g, (acronym) => acronym.toUpperCase())
     .replace(/^uplinks\[(.*)]$/, "uplink of $1")
+    .replace(/^rules\[(\d+)]$/, (_, index) => `rule ${Number(index) + 1}`)
     .replace("qos", "QoS");
-}
-
-/** Rewords a message of the API. Commands, paths and quoted input stay as they are. */
-export function plain(message: string): string {
-  return message.replace(/`[^`]*`|"[^"]*"|(?<!\w)'[^']*'|[\wµ./-]*\w/g, (word) => {
-    const [, amount, unit = ""] = /^(\d+\.\d+)(s|ms|µs)$/.exec(word) ?? [];
-    if (amount) return duration(Number(amount) * Number(MS_PER_UNIT[unit]));
-    return word.includes("_") && FIELDS.has(word) ? `the ${FIELDS.get(word)}` : word;
-  });
 }

@@ -19,8 +19,8 @@ import {
   networkCondition,
   profileCondition,
   serverCondition,
+  serverNotes,
   spareCondition,
-  spareRole,
   uplinkCondition,
 } from "../model/health";
 import { type Adapter, all, get, isVnic, profileOf, profilesOn, rates, statusOf, usedBy } from "../model/store";
@@ -62,7 +62,7 @@ const GUARANTEED: Column<Server | Director> = {
 };
 
 export const SERVER_COLUMNS: Columns<Server> = {
-  State: stateColumn(serverCondition, spareRole),
+  State: stateColumn(serverCondition, serverNotes),
   Profiles: {
     show({ name }) {
       const profiles = profilesOn.value.get(name);

@@ -84,6 +84,7 @@ export function Failovers(): JSX.Element {
 
 const AUDIT_COLUMNS: Columns<AuditEntry> = {
   Change: { show: ({ resource, summary }) => (find(resource) ? <Ref to={resource} label={summary} /> : summary) },
+  Fields: (entry) => entry.changedFields.join(", "),
   Time: (it) => time(it.time),
   By: (it) => it.actor,
   Result: { show: ({ outcome }) => (outcome === "refused" ? <Badge is={["bad", outcome]} /> : outcome) },
@@ -98,7 +99,11 @@ export function Audit(): JSX.Element {
     const rows: AuditEntry[] = [];
     do {
       const page = await call(ClusterService.method.listAuditEntries, request);
-      rows.push(...page.entries.filter((it) => `${it.actor} ${it.summary} ${it.outcome}`.toLowerCase().includes(text)));
+      rows.push(
+        ...page.entries.filter((it) =>
+          `${it.actor} ${it.summary} ${it.changedFields} ${it.outcome}`.toLowerCase().includes(text),
+        ),
+      );
       request.pageToken = page.nextPageToken;
     } while (request.pageToken && rows.length < PAGE_SIZE);
     return [rows, request.pageToken];
@@ -106,7 +111,7 @@ export function Audit(): JSX.Element {
   return (
     <>
       <PageHead title="Audit trail" about="The last 4,096 changes and refused calls.">
-        <Filter label="User or resource" text={filter} />
+        <Filter label="User, resource or field" text={filter} />
       </PageHead>
       <History key={text} load={load} columns={AUDIT_COLUMNS} id={(it) => String(it.revision)} />
     </>

@@ -14,7 +14,9 @@ import {
   rebalance,
   rebalanceTraffic,
 } from "../changes/operations";
+import { HistoryPage } from "../charts/History";
 import { Fabric } from "../fabric/Fabric";
+import { LogPage } from "../log/LogPage";
 import { type Adapter, adapters, all } from "../model/store";
 import { ProblemsPage } from "../status/problems";
 import { TasksPage } from "../status/tasks";
@@ -34,6 +36,12 @@ function list<T extends Resource | Adapter>(path: string, listing: Listing<T>): 
 }
 
 export const HOME: Page = { path: "fabric", title: "Fabric", View: Fabric };
+
+/** These are opened from the details of a resource. */
+export const FULL_PAGES: Page[] = [
+  { path: "log", title: "Log", View: LogPage },
+  { path: "history", title: "History", View: HistoryPage },
+];
 
 export const GROUPS: Record<string, Page[]> = {
   Overview: [

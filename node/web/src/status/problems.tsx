@@ -11,7 +11,7 @@ import { doubt, faults, isOldDirector, problemIndex, problems } from "../model/p
 import { cluster } from "../model/store";
 import { severityOf } from "../model/verdict";
 import { durationColumn, linkColumn, stateColumn, timeColumn } from "../ui/cells";
-import { Badge, Callout, Facts, Limited, PageHead, Prose, Ref, Refs } from "../ui/parts";
+import { Badge, Callout, Facts, Limited, Message, PageHead, Prose, Ref, Refs } from "../ui/parts";
 import { type Columns, SortedTable } from "../ui/Table";
 import { useLoad } from "../ui/useLoad";
 
@@ -32,7 +32,7 @@ export function ProblemSummary(): JSX.Element {
       <Limited items={problems.value} step={4}>
         {(problem) => (
           <a key={problem.name} class={`callout ${severityOf(problem)[0]}`} href="#/problems">
-            <Prose text={sentence(problem.text)} />
+            <Message text={problem.text} />
             {problem.acknowledgedBy && " (Acknowledged)"}
           </a>
         )}
@@ -46,7 +46,7 @@ export function ProblemsOf({ name }: { name: string }): JSX.Element {
     <Limited items={problemIndex.value.of(name)} step={3}>
       {(problem) => (
         <a key={problem.name} class={`callout ${severityOf(problem)[0]}`} href="#/problems">
-          <Prose text={sentence(problem.text)} />
+          <Message text={problem.text} />
           <small>
             <Prose text={sentence(problem.nextStep)} />
           </small>
@@ -57,14 +57,14 @@ export function ProblemsOf({ name }: { name: string }): JSX.Element {
 }
 
 function ProblemCard({ problem }: { problem: ClusterProblem }): JSX.Element {
-  const { profiles, adapters, occurrences, acknowledgedBy, startTime } = problem;
+  const { profiles, adapters, occurrences, acknowledgedBy, startTime, worsenTime } = problem;
   const severity = severityOf(problem);
   return (
     <article class={`card report ${severity[0]}`}>
       <div class="inline">
         <Badge is={severity} />
         <b class="headline">
-          <Prose text={sentence(problem.text)} />
+          <Message text={problem.text} />
         </b>
         <Action
           kind={ANY_ADMIN}
@@ -79,6 +79,7 @@ function ProblemCard({ problem }: { problem: ClusterProblem }): JSX.Element {
           Profiles: profiles.length > 0 && <Refs to={profiles} />,
           Adapters: adapters.length > 0 && <Refs to={adapters} />,
           Since: `${time(startTime)} (${elapsed(startTime)})`,
+          Worsened: worsenTime && `${time(worsenTime)} (${elapsed(worsenTime)} ago)`,
           Flapping: occurrences > 1 && `opened ${occurrences} times`,
           Acknowledged: acknowledgedBy && `by ${acknowledgedBy}, ${time(problem.acknowledgeTime)}`,
         }}
@@ -88,7 +89,7 @@ function ProblemCard({ problem }: { problem: ClusterProblem }): JSX.Element {
 }
 
 const CLEARED_COLUMNS: Columns<ClusterProblem> = {
-  Problem: { show: (problem) => <Prose text={sentence(problem.text)} />, order: (problem) => problem.text },
+  Problem: { show: (problem) => <Message text={problem.text} />, order: (problem) => problem.text },
   Severity: stateColumn(severityOf),
   Subject: linkColumn((problem) => problem.subject),
   Profiles: {

@@ -9,13 +9,13 @@ import { MAX_PAGE_SIZE } from "../api/resources";
 import { Action } from "../changes/Action";
 import { followed, NOTICE_MS } from "../changes/change";
 import { actionsOf } from "../changes/followups";
-import { capital, sentence, short, time, words } from "../model/format";
+import { capital, short, time, words } from "../model/format";
 import type { Condition, Tone } from "../model/health";
 import { isOldDirector } from "../model/problems";
 import { cluster, openTasks } from "../model/store";
 import { durationColumn, linkColumn, stateColumn, timeColumn } from "../ui/cells";
 import { Icon } from "../ui/Icon";
-import { Badge, Callout, Limited, PageHead, Prose, Refs } from "../ui/parts";
+import { Badge, Callout, Limited, Message, PageHead, Refs } from "../ui/parts";
 import { type Columns, SortedTable } from "../ui/Table";
 import { useLoad } from "../ui/useLoad";
 
@@ -53,7 +53,7 @@ function TaskCard({ task }: { task: Task }): JSX.Element {
         {parent && `, to ${parent.summary}`}
       </small>
       {task.progress && <p>{capital(task.progress)}</p>}
-      {task.problem && <Callout tone={condition[0]} text={sentence(task.problem.text)} />}
+      {task.problem && <Callout tone={condition[0]} text={task.problem.text} />}
       {task.remaining.length > 0 && <Refs label="Remaining" to={task.remaining} />}
       <div class="inline">
         {actionsOf(task).map((action) => (
@@ -89,7 +89,7 @@ export function FollowedTask({ name }: { name: string }): JSX.Element {
         <TaskCard task={task} />
       ) : (
         <p class="report">
-          <Prose text={error ? `Cannot follow task ${short(name)}: ${error}` : `Task ${short(name)} has begun…`} />
+          <Message text={error ? `Cannot follow task ${short(name)}: ${error}` : `Task ${short(name)} has begun…`} />
         </p>
       )}
       <button type="button" class="quiet" aria-label="Close task" onClick={close}>
@@ -105,7 +105,7 @@ const FINISHED_COLUMNS: Columns<Task> = {
       <>
         {capital(task.summary)}
         <small class="description">
-          <Prose text={sentence(task.problem?.text ?? "")} />
+          <Message text={task.problem?.text ?? ""} />
         </small>
       </>
     ),

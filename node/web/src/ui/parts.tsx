@@ -2,12 +2,11 @@
 
 import { computed, useSignal } from "@preact/signals";
 import type { ComponentChildren, JSX } from "preact";
-import { capital, short } from "../model/format";
+import { message, short } from "../model/format";
 import type { Condition, Tone } from "../model/health";
 import { problemIndex } from "../model/problems";
 import { href, selected } from "../model/route";
 import { all } from "../model/store";
-import { plain } from "../model/wording";
 
 export function Badge({ is }: { is?: Condition }): JSX.Element | null {
   return is ? <span class={`badge ${is[0]}`}>{is[1]}</span> : null;
@@ -47,34 +46,33 @@ export function Home({ director }: { director?: string }): JSX.Element | null {
   return director ? <span class={`home ${hue(director)}`}>{short(director)}</span> : null;
 }
 
-/** Text in which backticks mark commands, as in the API's messages. */
+/** Twinrail's own advice, in which backticks mark commands. Problems and errors need `Message` instead. */
 export function Prose({ text }: { text: string }): JSX.Element {
-  return (
-    <>
-      {plain(text)
-        .split("`")
-        .map((part, at) => (at % 2 ? <code key={part}>{part}</code> : part))}
-    </>
-  );
+  return <>{text.split("`").map((part, at) => (at % 2 ? <code key={part}>{part}</code> : part))}</>;
+}
+
+/** Text that may quote a service or a user, and keeps their punctuation and spaces. */
+export function Message({ text }: { text: string }): JSX.Element {
+  return <span class="message">{message(text)}</span>;
 }
 
 export function Callout({ tone, text }: { tone: Tone; text?: string }): JSX.Element | null {
   return text ? (
     <p class={`callout ${tone}`}>
-      <Prose text={/^(the|there|this|no|cannot) /.test(text) ? capital(text) : text} />
+      <Message text={text} />
     </p>
   ) : null;
 }
 
 /** What the selected resource reports about itself, unless one of its listed problems already has that text. */
-export function Problems({ of }: { of: ({ text: string } | undefined)[] }): JSX.Element {
+export function Problems({ of, tone = "warn" }: { of: ({ text: string } | undefined)[]; tone?: Tone }): JSX.Element {
   const listed = problemIndex.value.of(selected.value);
   const texts = of.flatMap((detail) => detail?.text || []);
   const unlisted = texts.filter((text) => !listed.some((problem) => problem.text.includes(text)));
   return (
     <>
       {unlisted.map((text) => (
-        <Callout key={text} tone="warn" text={text} />
+        <Callout key={text} tone={tone} text={text} />
       ))}
     </>
   );
@@ -150,6 +148,14 @@ export function PageHead({
       </div>
       <div class="inline">{children}</div>
     </div>
+  );
+}
+
+export function BackToDetails(): JSX.Element {
+  return (
+    <a class="button" href={href(selected.value)}>
+      Back to details
+    </a>
   );
 }
 

@@ -116,6 +116,7 @@ test("every page is accessible, and an untouched form changes nothing", async ({
   await twinrail("qos update db --max 0 --actor <img/src=x>");
   await open(ui, "audit");
   await expect(ui.getByRole("table")).toContainText("<img/src=x>");
+  await expect(ui.getByRole("row", { name: "<img/src=x>" })).toContainText("max_mbps");
   await inspect(ui, "audit");
 });
 
@@ -131,6 +132,11 @@ test("a vNIC is restricted, and its LAN limited", async ({ ui }) => {
   await commit(ui, { "Access list": "web" });
   await expect(ui.getByRole("complementary")).toContainText("allow in tcp port 443: 0");
   await inspect(ui, "restricted-vnic");
+  await open(ui, "access-lists/accessLists/web");
+  await press(ui, "Edit");
+  await fill(ui, { Rules: "allow in tcp port 443" });
+  await expect(ui.getByRole("region", { name: "Plan" })).toContainText(/replies.*rule 2/);
+  await press(ui, "Cancel");
   await twinrail("vnic update web-1/eth0 --access-list none");
 
   await open(ui, "lans/lans/prod");

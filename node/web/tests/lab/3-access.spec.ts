@@ -62,6 +62,8 @@ test("each user of a team acts, and is audited, in their own roles", async ({ pa
   await acceptCertificate(page, link);
   await expect(page.getByRole("banner")).toContainText("anna");
   expect(await page.context().cookies()).toMatchObject([{ httpOnly: true, sameSite: "Strict", secure: true }]);
+  await open(page, "log/profiles/web-1");
+  await expect(page.getByRole("main")).toContainText("Only server admins");
   await open(page, "qos");
   await expect(page.locator(".page-head").getByRole("button")).toHaveCount(0);
   for (const method of [

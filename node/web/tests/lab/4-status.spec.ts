@@ -72,6 +72,9 @@ test("a failed evacuation stays listed with its cause, and can be forced", async
   expect((await show("profile show shop")).binding.server).toBe("servers/s2");
 
   await open(ui, "fabric/profiles/shop/vhbas/hba0");
+  await expect(ui.getByRole("complementary")).toContainText(`naa.${WWPN}`);
+  await ui.getByRole("link", { name: "Full page" }).click();
+  await expect.poll(async () => (await ui.locator(".u-over").first().boundingBox())?.width).toBeGreaterThan(900);
   await expect(ui.getByRole("figure", { name: "Rate" })).toContainText(/received [1-9]/);
   await ui.getByRole("figure", { name: "Disk latency" }).hover();
   await expect(ui.getByRole("figure", { name: "Disk latency" })).toContainText("no data");
@@ -90,6 +93,12 @@ test("an outage is listed, acknowledged and cleared", async ({ ui }) => {
   await press(ui, "Dismiss");
   await press(ui.getByRole("dialog"), "Dismiss");
   await expect(ui.getByRole("article")).toHaveCount(0);
+
+  await ui.getByRole("link", { name: "Log", exact: true }).click();
+  await expect(ui.locator("[data-source=service]")).toContainText(["refuses to start"]);
+  await inspect(ui, "log");
+  await fill(ui, { Server: "s1" });
+  await expect(ui.getByRole("log")).toContainText("refuses to stop");
 
   await open(ui, "problems");
   const problem = ui.getByRole("article").filter({ hasText: "critical" });

@@ -50,6 +50,19 @@ test("faults appear in all tabs, and a form outlives the director that answers",
   await expect(form.getByRole("complementary")).toContainText("stays");
 });
 
+test("a server in maintenance is off without an alarm, and is confirmed off", async ({ ui }) => {
+  await open(ui, "fabric/servers/s3");
+  await press(ui, "Begin maintenance");
+  await commit(ui);
+  await fault("power-cut", "s3");
+  await press(ui, "Confirm off");
+  await fill(ui, { "Type s3 to confirm": "s3" });
+  await expect(ui.getByRole("region", { name: "Plan" })).toBeVisible();
+  await press(ui.getByRole("dialog"), "Confirm off");
+  await expect(server(ui, "s3")).toContainText(/maintenance.*confirmed off/);
+  await expect(server(ui, "s3").or(ui.getByRole("complementary")).locator(".bad")).toHaveCount(0);
+});
+
 test("many servers are tiles that can be filtered", async ({ ui }) => {
   await Promise.all(Array.from({ length: 24 }, (_, at) => twinrail(`server create n${at} --label rack=r${at % 2}`)));
   await expect(ui.locator(".tile")).toHaveCount(27);

@@ -1,9 +1,11 @@
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import { expect, test } from "@playwright/test";
-import { ApplicationState } from "@v1/application";
+import { ApplicationState, CheckState, ServiceCheckSchema } from "@v1/application";
 import { ProfileSchema } from "@v1/profile";
 import { Reason } from "@v1/reason";
-import { applicationCondition } from "../../src/model/application";
+import { ServerSchema } from "@v1/server";
+import { applicationCondition, checkText } from "../../src/model/application";
+import { excuse, offlineCondition } from "../../src/model/planned";
 
 const { RUNNING, STOPPED, FAILED } = ApplicationState;
 
@@ -16,6 +18,32 @@ test("failures and warnings need attention, but a stop and maintenance do not", 
   expect(condition({ maintenance: true, application: { state: RUNNING } })).toBe("idle: in maintenance");
   expect(condition({ stopped: true, application: { state: FAILED } })).toBe("bad: failed");
   expect(condition({ application: { state: FAILED, recoveryProblem: {} } })).toBe("bad: failed, no recovery");
+  expect(condition({ maintenance: true, application: { state: FAILED } })).toBe("idle: down, in maintenance");
   const warnings = [{ reason: Reason.NOT_APART }];
   expect(condition({ application: { state: RUNNING, warnings } })).toBe("warn: running, not apart");
+});
+
+test("a server that is off is critical only with a profile that should run", () => {
+  for (const [maintenance, settings, tone] of [
+    [false, {}, "bad"],
+    [true, {}, "bad"],
+    [false, { maintenance: true }, "bad"],
+    [true, { maintenance: true }, "idle"],
+    [false, { stopped: true }, "warn"],
+    [true, { stopped: true }, "idle"],
+  ] as const) {
+    const server = create(ServerSchema, { maintenance });
+    const profile = create(ProfileSchema, settings);
+    expect(offlineCondition(server, [profile])).toEqual([tone, "offline"]);
+    expect(excuse(["bad", "server offline"], profile, server)).toEqual([tone, "server offline"]);
+  }
+});
+
+test("a check that does not pass shows its last pass", () => {
+  const text = (check: MessageInitShape<typeof ServiceCheckSchema>): string =>
+    checkText(create(ServiceCheckSchema, check));
+  expect(text({ state: CheckState.NONE })).toMatch(/^none/);
+  expect(text({ state: CheckState.PASSING, interval: { seconds: 5n } })).toBe("passing, every 5\u00a0s");
+  expect(text({ state: CheckState.FAILING, lastPassTime: { seconds: 1_000_000n } })).toMatch(/^failing, last.*1970/);
+  expect(text({ state: CheckState.NOT_RUNNING })).toBe("not running, has not passed yet");
 });

@@ -4,10 +4,10 @@ import { ClusterSchema } from "@v1/cluster";
 import { ClusterProblemSchema, Severity } from "@v1/problem";
 import { Reason } from "@v1/reason";
 import { HistorySchema } from "@v1/traffic";
-import { isolated, toSeries } from "../../src/charts/series";
+import { isolated, peak, toSeries } from "../../src/charts/series";
+import { message } from "../../src/model/format";
 import { sortBy } from "../../src/model/sorting";
 import { doubtAbout, judge, ProblemIndex } from "../../src/model/verdict";
-import { plain } from "../../src/model/wording";
 
 const PROFILE = "profiles/db";
 const VHBA = "profiles/db/vhbas/hba0";
@@ -57,11 +57,17 @@ test("an interval without a measurement is a gap, and an idle one is not", () =>
   expect(toSeries(history, 20, 0).times).toEqual([110, 120, 130]);
 });
 
-test("messages have labels and rounded durations, but keep commands and input", () => {
-  expect(plain("set max_mbps too")).toBe("set the limit too");
-  expect(plain("no answer within 9.800806511s.")).toBe("no answer within 9.8\u00a0s.");
-  const literal = "d1's `rail_mbps`, 'min_mbps', /srv/mac_pool, data_dir, 10.0.0.15s";
-  expect(plain(literal)).toBe(literal);
+test("a stall is kept although no command completed", () => {
+  const points = [{ time: { seconds: 100n }, stallMs: 12_000 }];
+  const { latencyMs, stallMs } = toSeries(create(HistorySchema, { step: { seconds: 10n }, points }), 20, 110);
+  expect(stallMs).toEqual([0, 12_000, 0]);
+  expect(peak(latencyMs)).toBeNull();
+});
+
+test("a message keeps names and a service's output", () => {
+  const output = "max_restarts  is `0' after 9.800806511s in /srv";
+  expect(message(`the service failed: ${output}`)).toBe(`The service failed: ${output}`);
+  expect(message("shop has failed")).toBe("shop has failed");
 });
 
 test("rows are in natural order, with empty values last", () => {
