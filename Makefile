@@ -1,4 +1,4 @@
-# Twinrail. Start with `make demo` and `make test`. Both require Debian 12, Rust and root.
+# Twinrail. Start with `make demo` and `make test`. Both require Debian 12 and Rust; the tests also require root.
 
 .PHONY: help demo test lint test-rest test-all test-long test-share list-share test-guest scale deps release sim
 .PHONY: sim-bugs sim-full sim-full-bugs model model-rules vhba-check chaos bench bench-api bench-lan bench-failover

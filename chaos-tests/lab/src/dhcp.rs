@@ -8,7 +8,7 @@ use anyhow::{Context, Result};
 use serde::Deserialize;
 
 use super::layout::LAN_HOST;
-use super::{Lab, Namespace};
+use super::{Lab, Namespace, rootless};
 
 /// Addresses for 150 vNICs: more than any test deploys.
 const RANGE: &str = "10.70.0.50,10.70.0.199,255.255.255.0,1h";
@@ -56,6 +56,8 @@ pub fn server_arguments(run_dir: &Path) -> Vec<String> {
         "--log-dhcp",
     ]
     .into_iter()
+    // The user namespace forbids `setgroups`, which dnsmasq calls unless its group is empty.
+    .chain(rootless::is_active().then_some("--group="))
     .map(str::to_owned)
     .chain([
         format!("--dhcp-range={RANGE}"),

@@ -66,6 +66,7 @@ pub mod rdma;
 pub mod remnants;
 pub mod remote;
 pub mod requirements;
+mod rootless;
 pub mod scenario;
 pub mod security;
 pub mod setting;

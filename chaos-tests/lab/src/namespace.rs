@@ -10,7 +10,7 @@ use std::sync::{Mutex, PoisonError};
 use anyhow::{Context, Result, ensure};
 use rustix::thread::{LinkNameSpaceType, move_into_link_name_space};
 
-use super::shell;
+use super::{rootless, shell};
 
 /// Where iproute2 keeps named namespaces.
 pub const FOLDER: &str = "/run/netns";
@@ -35,7 +35,12 @@ impl Namespace {
     pub fn create(name: String) -> Result<Self> {
         let no_more = NO_MORE.lock().unwrap_or_else(PoisonError::into_inner);
         ensure!(!*no_more, "cannot create a namespace during shutdown");
-        shell::run(Command::new("ip").args(["netns", "add", &name]))?;
+        if rootless::is_active() {
+            // `ip` returns to the network namespace in which it started, and only root may enter the host's.
+            shell::run(Command::new("unshare").args(["--net", "ip", "netns", "add", &name]))?;
+        } else {
+            shell::run(Command::new("ip").args(["netns", "add", &name]))?;
+        }
         Ok(Self { name, variables: Vec::new() })
     }
 

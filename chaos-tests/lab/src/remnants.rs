@@ -14,9 +14,9 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, bail};
 use rustix::process::{Pid, Signal, kill_process};
 
-use super::{namespace, requirements, setting, shell};
+use super::{namespace, requirements, rootless, setting, shell};
 
-/// Folders of logs, and of owner files, of all labs on this machine.
+/// Folders of logs, and of owner files, of all labs that root runs on this machine.
 const BASE: &str = "/tmp/twinrail-lab";
 const MOUNTS: &str = "/proc/self/mounts";
 const BLOCK_DEVICES: &str = "/sys/block";
@@ -46,7 +46,7 @@ impl LabId {
     }
 
     pub fn run_dir(&self) -> PathBuf {
-        Path::new(BASE).join(&self.0)
+        base().join(&self.0)
     }
 }
 
@@ -56,10 +56,14 @@ impl fmt::Display for LabId {
     }
 }
 
+fn base() -> PathBuf {
+    rootless::directory().unwrap_or_else(|| BASE.into())
+}
+
 /// Makes the run folder and notes this process as the owner.
 pub fn claim(id: &LabId) -> Result<PathBuf> {
     let folder = id.run_dir();
-    fs::create_dir_all(BASE).with_context(|| format!("could not create {BASE}"))?;
+    fs::create_dir_all(base()).with_context(|| format!("could not create {}", base().display()))?;
     fs::create_dir(&folder).with_context(|| format!("could not create {}", folder.display()))?;
     let owner = folder.join(OWNER_FILE);
     let pid = std::process::id();
@@ -93,20 +97,20 @@ pub fn place() -> Result<File> {
 
 fn turn_file() -> Result<File> {
     requirements::check()?;
-    fs::create_dir_all(BASE).with_context(|| format!("could not create {BASE}"))?;
-    let path = Path::new(BASE).join(TURN_FILE);
+    fs::create_dir_all(base()).with_context(|| format!("could not create {}", base().display()))?;
+    let path = base().join(TURN_FILE);
     File::create(&path).with_context(|| format!("could not create {}", path.display()))
 }
 
 /// Removes every lab whose owner is gone.
 pub fn reap_orphans() -> Result<()> {
-    let entries = match fs::read_dir(BASE) {
+    let entries = match fs::read_dir(base()) {
         Ok(entries) => entries,
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(()),
-        Err(error) => return Err(error).with_context(|| format!("could not list {BASE}")),
+        Err(error) => return Err(error).with_context(|| format!("could not list {}", base().display())),
     };
     for entry in entries {
-        let name = entry.with_context(|| format!("could not list {BASE}"))?.file_name();
+        let name = entry.with_context(|| format!("could not list {}", base().display()))?.file_name();
         if let Some(id) = name.to_str().and_then(|name| LabId::parse(name).ok())
             && is_orphan(&id)
         {

@@ -17,6 +17,9 @@ const PROGRAMS: [(&str, &str); 9] = [
     ("nsenter", "util-linux"),
 ];
 
+/// The programs that set up the user namespace of a lab without root.
+const ROOTLESS_PROGRAMS: [(&str, &str); 2] = [("unshare", "util-linux"), ("mount", "mount")];
+
 /// Kernel features by the file that shows them.
 const KERNEL: [(&str, &str); 3] = [
     ("/proc/self/ns/net", "network namespaces (CONFIG_NET_NS)"),
@@ -30,12 +33,26 @@ pub fn check() -> Result<()> {
     if !rustix::process::geteuid().is_root() {
         missing.push("root privileges, to create network namespaces: use sudo".to_owned());
     }
-    missing.extend(
-        PROGRAMS
-            .iter()
-            .filter(|(program, _)| !on_path(program))
-            .map(|(program, package)| format!("the program '{program}' (Debian package {package}): run `make deps`")),
-    );
+    for (program, package) in PROGRAMS.iter().filter(|(program, _)| !on_path(program)) {
+        missing.push(format!("the program '{program}' (Debian package {package}): run `make deps`"));
+    }
+    check_kernel(missing)
+}
+
+/// Like [`check`], for an ordinary user who is about to create a user namespace.
+pub fn check_rootless() -> Result<()> {
+    let mut missing = Vec::new();
+    for (program, package) in PROGRAMS.iter().chain(&ROOTLESS_PROGRAMS).filter(|(program, _)| !on_path(program)) {
+        missing.push(format!("the program '{program}': run `apt-get install {package}` as root"));
+    }
+    if !Path::new("/proc/self/ns/user").exists() {
+        missing.push("kernel: user namespaces (CONFIG_USER_NS); run as root instead".to_owned());
+    }
+    check_kernel(missing)
+}
+
+/// Adds the missing kernel features to the list, and fails unless the list is empty.
+fn check_kernel(mut missing: Vec<String>) -> Result<()> {
     missing
         .extend(KERNEL.iter().filter(|(file, _)| !Path::new(file).exists()).map(|(_, what)| format!("kernel: {what}")));
     if missing.is_empty() {

@@ -9,6 +9,8 @@ use std::time::Duration;
 
 use twinrail_proto::domain::Rail;
 
+use super::rootless;
+
 /// The RDMA rails, by their letters: `A`, `B`, `AB`. If unset, no rail uses RDMA.
 pub const VERBS_VARIABLE: &str = "TWINRAIL_LAB_VERBS";
 /// Set to anything where the machine is emulated.
@@ -32,6 +34,8 @@ const CALM_AND_CHEAP: [(&str, i64); 4] =
     [("hello_interval_ms", 200), ("missed_hellos", 4), ("director_lost_after_ms", 800), ("lease_ms", 8_000)];
 /// The shortest timeouts that a cluster keeps beside other labs.
 const SHORT: [(&str, i64); 3] = [("hello_interval_ms", 80), ("director_lost_after_ms", 240), ("lease_ms", 2_400)];
+/// Without root, no thread has priority, and the default timeouts would mistake a busy CPU for a lost director.
+const ROOTLESS: [(&str, i64); 3] = [("hello_interval_ms", 40), ("director_lost_after_ms", 240), ("lease_ms", 2_400)];
 /// The product's defaults.
 const LEASE_MS: i64 = 1_500;
 const DIRECTOR_LOST_AFTER_MS: i64 = 80;
@@ -90,6 +94,8 @@ pub fn measures() -> Measures {
     match (setting().emulated, SHARED.load(Ordering::Relaxed)) {
         (true, _) => GENTLE,
         (false, true) => SHARING,
+        // The user-space datapath needs more CPU time, and without root the hellos have no priority over the traffic.
+        (false, false) if rootless::is_active() => SHARING,
         (false, false) => PRECISE,
     }
 }
@@ -98,6 +104,7 @@ pub fn measures() -> Measures {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Timeouts {
     /// As long as `Calm` for tests, which share the machine. `Product` for the demo and the benchmarks, which run alone.
+    /// Without root, the demo has longer timeouts.
     Default,
     /// Long enough that a stall of the machine causes no failover.
     Calm,
@@ -120,6 +127,7 @@ impl Timeouts {
             Self::Default | Self::Short if is_emulated => &CALM,
             Self::Default if is_shared => &CALM_AND_CHEAP,
             Self::Short if is_shared => &SHORT,
+            Self::Default if rootless::is_active() => &ROOTLESS,
             Self::Default | Self::Short | Self::Product => &[],
         }
     }

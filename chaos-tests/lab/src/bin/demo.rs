@@ -4,7 +4,9 @@ use std::process::ExitCode;
 
 use clap::Parser;
 
-/// Demonstrate failover with real traffic and power cuts, in network namespaces on this machine. Requires root.
+/// Demonstrate failover with real traffic and power cuts, in network namespaces on this machine.
+///
+/// Without root, the demo runs in a user namespace, and leaves out eBPF, block devices and mounts.
 #[derive(Parser)]
 #[command(after_help = "The exit status is 0 if all checks pass. Set STAY=1 to keep the lab running until Ctrl-C.")]
 struct Options {}

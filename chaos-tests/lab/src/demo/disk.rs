@@ -6,16 +6,16 @@ use std::time::Duration;
 use anyhow::Result;
 
 use super::narrator::{Narrator, Step};
-use crate::Lab;
 use crate::array::Array;
 use crate::consistency::running::RunningLoad;
 use crate::files::FileWriter;
 use crate::measure::clock::{self, milliseconds};
 use crate::scenario::{Scenario, wait_until};
 use crate::storage::{self, PROFILE, VHBA};
+use crate::{Lab, rootless};
 
-const SERVER: &str = "s2";
-const LUN: u16 = 1;
+pub const SERVER: &str = "s2";
+pub const LUN: u16 = 1;
 const MEBIBYTES: u64 = 64;
 /// A writer has done something, so that what follows meets a disk in use.
 const WARM: u64 = 20;
@@ -36,7 +36,7 @@ const FOR_DEVICE_NODES: [&str; 2] = ["/dev/fuse", "/dev/loop-control"];
 
 /// Whether servers can show disks as devices here.
 pub fn has_device_nodes() -> bool {
-    FOR_DEVICE_NODES.iter().all(|it| Path::new(it).exists())
+    !rootless::is_active() && FOR_DEVICE_NODES.iter().all(|it| Path::new(it).exists())
 }
 
 /// Tells it. The array runs as long as what is returned.
@@ -48,7 +48,11 @@ pub fn tell(scenario: &mut Scenario, narrator: &mut Narrator) -> Result<Array> {
     )?;
     let mut writer = narrator.step(
         "A program writes to the disk continuously",
-        "It writes files to an ordinary file system and keeps their checksums elsewhere.",
+        if has_device_nodes() {
+            "It writes files to an ordinary file system and keeps their checksums elsewhere."
+        } else {
+            "It writes and reads blocks, and remembers what each block must contain."
+        },
         |step| start_writer(&scenario.lab, step),
     )?;
     let home = scenario.cli()?.vhba(VHBA)?.home().to_owned();
@@ -59,7 +63,11 @@ pub fn tell(scenario: &mut Scenario, narrator: &mut Narrator) -> Result<Array> {
     )?;
     narrator.step(
         "The writer stops, and its data is verified",
-        "The file system is unmounted, checked and mounted again, and each file is compared with its checksum.",
+        if has_device_nodes() {
+            "The file system is unmounted, checked and mounted again, and each file is compared with its checksum."
+        } else {
+            "Each block is read again and compared with its last write."
+        },
         |step| finish(scenario, step, writer, &home),
     )?;
     Ok(array)
@@ -84,10 +92,12 @@ fn start_writer(lab: &Lab, step: &Step) -> Result<Writer> {
         step.note(&format!("mkfs.ext4 {}", device.display()));
         Writer::Files(FileWriter::start(lab, SERVER, &device)?)
     } else {
-        let missing = FOR_DEVICE_NODES.join(" and ");
-        step.note(&format!(
-            "this machine lacks {missing}, so the demo writes blocks through the NBD export instead of files"
-        ));
+        let cause = if rootless::is_active() {
+            "block devices need root".to_owned()
+        } else {
+            format!("this machine lacks {}", FOR_DEVICE_NODES.join(" and "))
+        };
+        step.note(&format!("{cause}, so the demo writes blocks through the NBD export instead of files"));
         Writer::Blocks(RunningLoad::start(&lab.export(&cli, LUN)?, SEED)?)
     };
     wait_for(&mut writer, WARM)?;

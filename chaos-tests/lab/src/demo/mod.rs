@@ -4,7 +4,7 @@
 //! ```text
 //!   story     what happens, step by step          narrator   how it is told
 //!   disk      its part about a disk               site       its part about a web server
-//!   neighbour its part about QoS
+//!   neighbour its part about QoS                  spare      replaces `site` without root
 //!   table     the end                             stay       the lab left up, and what to type
 //! ```
 
@@ -12,6 +12,7 @@ mod disk;
 mod narrator;
 mod neighbour;
 mod site;
+mod spare;
 mod stay;
 mod story;
 mod table;
@@ -22,11 +23,25 @@ use anyhow::{Context, Result};
 
 use self::narrator::Narrator;
 use self::story::Story;
-use crate::{Lab, Layout};
+use crate::{Lab, Layout, rootless};
+
+const WITHOUT_ROOT: &str = "\
+Without root, the demo runs in a user namespace and leaves out:
+  - eBPF: vNICs use the slower user-space datapath, and directors have no lease gate
+  - block devices and mounts: disks are NBD exports, and the steps with ext4 and a web server are skipped
+  - raised thread priorities: timeouts are longer, traffic is lighter, and a busy machine can fail the timing checks
+Run it as root to include them.";
 
 /// Tells the story; `stay` leaves the lab up at its end until Ctrl-C.
 pub fn run(stay: bool) -> ExitCode {
+    if let Err(error) = rootless::enter() {
+        eprintln!("error: {error:#}");
+        return ExitCode::FAILURE;
+    }
     let mut narrator = Narrator::start();
+    if rootless::is_active() {
+        println!("{WITHOUT_ROOT}\n");
+    }
     let outcome = tell(&mut narrator, stay);
     match outcome {
         Ok(()) if narrator.all_held() => {
@@ -61,6 +76,10 @@ fn tell(narrator: &mut Narrator, stay: bool) -> Result<()> {
     let told = story.tell(narrator);
     if told.is_err() || !narrator.all_held() {
         story.scenario.lab.keep_logs();
+    }
+    if rootless::is_active() {
+        // The first notice has scrolled out of view by now.
+        println!("{WITHOUT_ROOT}");
     }
     told?;
     if stay {

@@ -4,6 +4,8 @@ use std::time::{Duration, Instant};
 
 use anyhow::Result;
 
+use crate::Cli;
+
 pub struct Narrator {
     start: Instant,
     steps: u32,
@@ -69,4 +71,10 @@ impl Step<'_> {
             self.broken.push(text.to_owned());
         }
     }
+}
+
+/// Prints a `twinrail` command and runs it.
+pub fn run(cli: &Cli, step: &Step, line: &str) -> Result<()> {
+    step.command(&format!("twinrail {line}"));
+    cli.run(line).map(drop)
 }

@@ -4,8 +4,7 @@ use std::time::Duration;
 
 use anyhow::Result;
 
-use super::narrator::{Narrator, Step};
-use super::story::run;
+use super::narrator::{Narrator, Step, run};
 use crate::array::Array;
 use crate::cluster::APPEARS_WITHIN;
 use crate::measure::clock::{self, milliseconds};

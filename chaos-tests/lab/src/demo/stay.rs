@@ -5,7 +5,7 @@ use std::path::Path;
 use anyhow::Result;
 
 use crate::layout::LAN_HOST_NAME;
-use crate::{Lab, shell};
+use crate::{Lab, rootless, shell, storage};
 
 /// Runs until a signal ends the process.
 pub fn run(lab: &mut Lab) -> Result<()> {
@@ -25,14 +25,24 @@ fn print(lab: &Lab) -> Result<()> {
     let server = lab.namespace("s1")?.name();
     let host = lab.namespace(LAN_HOST_NAME)?.name();
     let twinrail = lab.programs.twinrail()?.display();
-    println!("\nThe lab stays up until Ctrl-C. In another terminal, as root:\n");
+    if rootless::is_active() {
+        println!("\nThe lab stays up until Ctrl-C. In another terminal, as the same user:\n");
+        println!("  enter the lab         {}", rootless::shell_command());
+    } else {
+        println!("\nThe lab stays up until Ctrl-C. In another terminal, as root:\n");
+    }
     println!("  first                 export {}", lab.cli("d1")?.environment());
     println!("  the command line      {twinrail} cluster show");
     println!("                        {twinrail} vnic list");
     println!("                        {twinrail} failover list");
     println!("                        {twinrail} director drain d2");
-    println!("                        {twinrail} profile move shop --server s1");
-    println!("  the web server        ip netns exec {host} busybox wget -qO- 10.70.0.10/starts");
+    if rootless::is_active() {
+        println!("                        {twinrail} profile move {} --server s1", storage::PROFILE);
+        println!("  the disk's NBD export {twinrail} vhba show {}", storage::VHBA);
+    } else {
+        println!("                        {twinrail} profile move shop --server s1");
+        println!("  the web server        ip netns exec {host} busybox wget -qO- 10.70.0.10/starts");
+    }
     println!("  the API               target/tools/grpcurl -plaintext $TWINRAIL_ENDPOINT list");
     println!(
         "                        target/tools/grpcurl -plaintext $TWINRAIL_ENDPOINT twinrail.v1.ProfileService/ListProfiles"

@@ -6,16 +6,17 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 use twinrail_proto::domain::Rail;
 
-use super::narrator::{Narrator, Step};
-use super::{disk, neighbour, site, table};
+use super::narrator::{Narrator, Step, run};
+use super::{disk, neighbour, site, spare, table};
 use crate::array::Array;
 use crate::card::Card;
 use crate::cluster::{APPEARS_WITHIN, Vnic};
 use crate::layout::LAN_HOST;
 use crate::measure::clock::{self, milliseconds};
+use crate::measure::probe_log::TOLD_INTERVALS;
 use crate::probes::Window;
 use crate::scenario::{AFTERMATH, DEVICES, Scenario, deploy_lines, longest_gap_ms, network_lines};
-use crate::{Cli, Lab};
+use crate::{Lab, rootless, setting};
 
 /// Who runs which profile at first.
 const DEPLOYED: [(&str, &str); 3] = [("web-1", "s1"), ("web-2", "s2"), ("web-3", "s3")];
@@ -51,6 +52,9 @@ impl Story {
         let array = disk::tell(&mut self.scenario, narrator)?;
         self.end_traffic(narrator)?;
         let array = self.array.insert(array);
+        if rootless::is_active() {
+            return spare::tell(&mut self.scenario.lab, narrator);
+        }
         if !disk::has_device_nodes() {
             println!("The steps with a web server are skipped: this machine cannot mount a vHBA's disk.");
             return Ok(());
@@ -161,8 +165,12 @@ impl Story {
     }
 
     fn start_traffic(&mut self, narrator: &mut Narrator) -> Result<()> {
+        let interval = match probe_interval_ms() {
+            1 => "millisecond".to_owned(),
+            interval => format!("{interval} ms"),
+        };
         narrator.step(
-            "A probe every millisecond and a long TCP transfer on every vNIC",
+            &format!("A probe every {interval} and a long TCP transfer on every vNIC"),
             "From now on, gaps and lost probes are recorded and every byte is verified on all six vNICs.",
             |step| {
                 self.scenario.watch(std::mem::take(&mut self.cards))?;
@@ -286,9 +294,8 @@ impl Story {
     }
 }
 
-pub(super) fn run(cli: &Cli, step: &Step, line: &str) -> Result<()> {
-    step.command(&format!("twinrail {line}"));
-    cli.run(line).map(drop)
+fn probe_interval_ms() -> u64 {
+    setting::measures().probe_every.as_millis() as u64
 }
 
 fn describe(card: &Card) -> String {
@@ -303,7 +310,7 @@ fn summary<'a>(windows: impl Iterator<Item = &'a Window>) -> String {
     let lost: u64 = windows.iter().map(|window| window.lost).sum();
     let stall = windows.iter().map(|window| window.own_stall).max().unwrap_or(0);
     let gap = match longest_gap_ms(windows.iter().copied()) {
-        0 => "no gap of 3 ms or more".to_owned(),
+        0 => format!("no gap of {} ms or more", TOLD_INTERVALS * probe_interval_ms()),
         gap => format!("longest gap {gap} ms"),
     };
     let stalled = if stall > 0 {

@@ -10,7 +10,7 @@ use super::clock::{Nanos, SECOND};
 use super::report::{ProbeEvent, ProbeSummary};
 
 /// Gaps of fewer intervals are not told: answers jitter by about one.
-const TOLD_INTERVALS: Nanos = 3;
+pub const TOLD_INTERVALS: Nanos = 3;
 /// Far longer than any round trip here, and than any outage that we promise to stay under.
 pub const LOST_AFTER: Nanos = SECOND;
 
