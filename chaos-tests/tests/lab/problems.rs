@@ -47,6 +47,10 @@ fn a_deleted_target_and_a_failed_service_are_outages() -> Result<()> {
         silent_outages_are_listed(lab, cli, &site)?;
         let history = cli.wait_until("problem list --all --profile shop", WITHIN, |list| outages(list).is_empty())?;
         ensure!(problems(&history).any(|problem| problem["name"] == outage["name"]), "{history}");
+
+        array.protect("shop", 1)?;
+        lab.script("s1", &format!("! dd if=/dev/zero of={}/new count=1 conv=fsync", site.directory(lab, "s1")))?;
+        cli.wait_until("problem list", WITHIN, |list| list.to_string().contains("write of LUN 1 has failed"))?;
         cli.must_fail("problem list --profile shpo", "shpo").map(drop)
     })
 }

@@ -49,6 +49,10 @@ fn maintain_the_servers(lab: &mut Lab, cli: &Cli) -> Result<()> {
     std::thread::sleep(SLOW_START);
     std::fs::remove_file(hold)?;
     cli.wait_until("task list --open", WITHIN, |tasks| tasks[0].is_null())?;
+    let plan = cli.run("profile move shop --server s1 --dry-run")?;
+    ensure!(plan.contains("s1 is in maintenance"), "{plan}");
+    let history = cli.json("history profiles/shop/vhbas/hba0")?;
+    ensure!(!has_long_stall(&history), "an idle disk has stalled: {history}");
     lab.power_cut("s1")?;
     is_listed(cli, "INFO", "SERVER_OFFLINE")?;
 
@@ -70,6 +74,10 @@ fn maintain_a_director(lab: &mut Lab, cli: &Cli) -> Result<()> {
     lab.start("d3")?;
     cli.wait_for_cluster(WITHIN, |cluster| cluster.is_alive("d3"))?;
     cli.run_all(["director resume d3", "cluster rebalance"])
+}
+
+fn has_long_stall(history: &Value) -> bool {
+    history["points"].as_array().expect("a list of points").iter().any(|point| point["stallMs"].as_u64() > Some(5_000))
 }
 
 fn is_listed(cli: &Cli, severity: &str, reason: &str) -> Result<()> {

@@ -173,6 +173,12 @@ impl Array {
         self.show_lun(target, number, lun)
     }
 
+    /// Makes a LUN read-only, until the array restarts.
+    pub fn protect(&mut self, target: &str, lun: u16) -> Result<()> {
+        let number = self.target(target)?.number;
+        self.admin(&format!("--op update --mode logicalunit --tid {number} --lun {lun} --params readonly=1"))
+    }
+
     /// Lets the initiator of this WWPN log in.
     pub fn admit(&mut self, target: &str, wwpn: &str) -> Result<()> {
         self.admit_initiator(target, &initiator(wwpn))

@@ -130,6 +130,10 @@ impl<T> Disk<T> {
         self.waiting.len() + self.passthrough.waiting()
     }
 
+    pub fn held_by_outage(&self) -> usize {
+        if self.outage.is_some() { self.waiting() + self.translator.unfinished() } else { 0 }
+    }
+
     /// Takes requests that have waited for their time.
     pub fn expired(&mut self, away: &Away, now: Nanos) -> Option<T> {
         let due = self.expiry(away)?;

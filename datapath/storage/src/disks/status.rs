@@ -48,7 +48,7 @@ pub struct Path {
 /// What a vHBA has carried since it began.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Counts {
-    /// Requests and commands that wait now because no home is attached.
+    /// Requests and commands that wait now because no home is attached, or their LUN has an outage.
     pub held: u64,
     /// Commands for disks that were answered.
     pub commands: u64,

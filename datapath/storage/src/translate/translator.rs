@@ -109,6 +109,10 @@ impl<T> Translator<T> {
         self.jobs.is_empty()
     }
 
+    pub fn unfinished(&self) -> usize {
+        self.jobs.len()
+    }
+
     pub fn submit(&mut self, request: Request, token: T) {
         if !is_aligned(&request, self.facts.block_length.into()) {
             self.finished.push_back((token, Err(Errno::Invalid)));

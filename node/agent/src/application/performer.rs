@@ -222,6 +222,7 @@ impl Performer {
             // A failure is reported by the next arrival.
             _ = self.setup.keep_addresses();
         }
+        self.logbook.collect_output();
         let lacks_permit = plan.is_some_and(|plan| plan.needs_permit && !host.permit_allows_start);
         let bound_since = plan.map_or(0, |plan| plan.bound_since);
         tokio::select! {

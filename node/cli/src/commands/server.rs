@@ -256,7 +256,11 @@ fn spare(server: &v1::Server) -> String {
 }
 
 fn state_with_maintenance(server: &v1::Server) -> String {
-    state(server.state()) + if server.maintenance { ", MAINTENANCE" } else { "" }
+    match server.state() {
+        known if !server.maintenance => state(known),
+        v1::ServerState::Unspecified => "MAINTENANCE".to_owned(),
+        known => state(known) + ", MAINTENANCE",
+    }
 }
 
 fn memory(server: &v1::Server) -> Option<String> {

@@ -28,29 +28,37 @@ pub(super) async fn read(
         let last = problems.check(&Path::Root("cursor"), read_cursor(&cursor));
         Some((name?, server?, last?))
     })?;
+    let follows_profile = server.is_none();
     let (profile, server) = {
         let state = api.read(head, true).await?;
         let profile = &state.profiles().get(&name).ok_or_else(|| not_found::<Profile>(&name))?.value;
         server.iter().try_for_each(|server| require_server(&state, server))?;
         (profile.name_there().to_string(), server.or(profile.binding.as_ref().map(|binding| binding.server.clone())))
     };
+    let limit = if limit == 0 { DEFAULT_ENTRIES } else { limit.min(MAX_ENTRIES) };
+    // The last lines of the server that the profile has left come first.
+    if let Some((former, after)) = last.clone().filter(|(asked, _)| follows_profile && Some(asked) != server.as_ref()) {
+        let rest = ask(api, &former, LogQuery { profile: profile.clone(), after, limit }).await;
+        if !rest.entries.is_empty() {
+            return Ok(response(&former, rest));
+        }
+    }
     let Some(server) = server else {
         let problem = format!("profile {name} is not deployed; name the server on which it ran");
         return Ok(v1::ProfileLogs { cursor, problem, ..Default::default() });
     };
-    let query = LogQuery {
-        profile,
-        after: last.filter(|(asked, _)| *asked == server).map_or(0, |(_, position)| position),
-        limit: if limit == 0 { DEFAULT_ENTRIES } else { limit.min(MAX_ENTRIES) },
-    };
-    let LogExcerpt { entries, position, truncated, problem } = ask(api, &server, query).await;
-    Ok(v1::ProfileLogs {
+    let after = last.filter(|(asked, _)| *asked == server).map_or(0, |(_, position)| position);
+    Ok(response(&server, ask(api, &server, LogQuery { profile, after, limit }).await))
+}
+
+fn response(server: &Name, LogExcerpt { entries, position, truncated, problem }: LogExcerpt) -> v1::ProfileLogs {
+    v1::ProfileLogs {
         entries,
-        server: resource_name(ResourceKind::Server, &server),
+        server: resource_name(ResourceKind::Server, server),
         cursor: format!("{server}/{position}"),
         truncated,
         problem: if problem.is_empty() { problem } else { printable(&format!("server {server}: {problem}")) },
-    })
+    }
 }
 
 async fn ask(api: &Api, server: &Name, query: LogQuery) -> LogExcerpt {

@@ -41,7 +41,10 @@ fn template(reason: Reason) -> Option<&'static str> {
             "Check the power, the rails and the agent of NAME. Or switch it off, and run `twinrail server evacuate NAME`."
         }
         AgentNotAttached => "Run `twinrail server status` on NAME, and read the agent's log.",
-        SanSessionFailed => "Check that the array is running, and compare its settings with `twinrail san show NAME`.",
+        SanSessionFailed => {
+            "Check that the array is running and admits the initiator name from `twinrail vhba show`. Compare its \
+             settings with `twinrail san show NAME`."
+        }
         SanPortWarning => "Follow the advice in the text, and see docs/how-to/fibre-channel.md.",
         RdmaFailed => "Repair RDMA on NAME or on the way to it, then run `twinrail vhba move PROFILE/VHBA`.",
         LunDiscoveryFailed | LunMissing | LunUnusable => {

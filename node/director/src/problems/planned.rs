@@ -18,7 +18,11 @@ const LONGEST_CHANGE: UnixMillis = 5 * 60 * 1_000;
 pub(super) fn soften(state: &State, observed: &Observed, findings: &mut Findings) {
     findings.reassess(|key, finding| {
         let severity = if key.severity == Critical { remove_excused(state, key, finding) } else { key.severity };
-        if severity == Warning && is_expected(state, observed, key) { Info } else { severity }
+        if severity != Warning || !is_expected(state, observed, key) {
+            return severity;
+        }
+        finding.next_step = Some("No action is needed until the planned work is finished.".to_owned());
+        Info
     });
 }
 

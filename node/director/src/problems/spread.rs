@@ -6,6 +6,9 @@ use std::time::Duration;
 use twinrail_control::Now;
 use twinrail_failover::Moment;
 use twinrail_proto::domain::{ClusterProblem, Name, UnixMillis};
+use twinrail_proto::grpc::v1::Reason;
+
+use super::key::reason;
 
 #[derive(Debug)]
 pub struct Spread {
@@ -21,7 +24,9 @@ impl Spread {
     }
 
     pub fn compare(&mut self, before: &ClusterProblem, after: &ClusterProblem, now: Now) {
-        if only_in(after, before).any(|joined| !self.left.contains_key(&joined)) {
+        // Its text has the time of the failure.
+        let has_failed_again = reason(&after.key) == Reason::ApplicationRecovered && before.text != after.text;
+        if has_failed_again || only_in(after, before).any(|joined| !self.left.contains_key(&joined)) {
             self.times.insert(after.name.clone(), now.wall);
         }
         self.left.extend(only_in(before, after).map(|left| (left, now.moment)));

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use twinrail_proto::domain::{ClusterProblem, Name, ResourceKind};
+use twinrail_proto::domain::{ClusterProblem, Name, ResourceKind, Severity};
 use twinrail_proto::grpc::convert::{adapter_name, resource_name};
 use twinrail_proto::grpc::v1::Reason::*;
 use twinrail_raft_store::state::State;
@@ -16,6 +16,8 @@ pub struct Unobserved {
     machines: BTreeSet<String>,
     /// The profiles that should be running on silent servers.
     profiles: BTreeSet<Name>,
+    /// All profiles on silent servers. One that is stopped or in maintenance has no outage, but keeps its warnings.
+    deployed: BTreeSet<Name>,
     /// The resource names of the restricted vNICs that have not had enough traffic for a verdict.
     vnics: BTreeSet<String>,
 }
@@ -25,6 +27,7 @@ impl Unobserved {
         let mut found = Self::default();
         for server in state.servers().keys().filter(|name| !observed.servers.contains_key(*name)) {
             found.machines.insert(resource_name(ResourceKind::Server, server));
+            found.deployed.extend(state.profiles_on(server).map(|profile| profile.name.clone()));
             let running = state
                 .profiles_on(server)
                 .filter(|profile| !profile.is_stopped() && !profile.application.recovery.maintenance);
@@ -42,7 +45,8 @@ impl Unobserved {
 
     /// Whether the problem may still exist although it was not found.
     pub fn hides(&self, ClusterProblem { key, profiles, .. }: &ClusterProblem) -> bool {
-        let names_silent_profile = !profiles.is_disjoint(&self.profiles);
+        let silent = if key.severity == Severity::Critical { &self.profiles } else { &self.deployed };
+        let names_silent_profile = !profiles.is_disjoint(silent);
         match reason(key) {
             _ if is_recorded(key) => false,
             // The problem that reports the silence replaces these.

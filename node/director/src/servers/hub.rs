@@ -254,7 +254,7 @@ impl AgentHub {
         self.update(server, session, |agent| _ = agent.awaited.remove(&result.number).map(|it| it.send(result)));
     }
 
-    /// The vHBAs whose commands wait on their servers, because no director accepts them.
+    /// The vHBAs whose commands wait on their servers, for a director or for a LUN.
     pub fn held_vhbas(&self) -> BTreeSet<AdapterId> {
         let agents = self.agents.lock();
         let vhbas = agents.values().flat_map(|agent| &agent.vhbas);

@@ -77,7 +77,9 @@ fn read_adapters(
     let vhbas = core.vhbas.shared.counters();
     let held = core.agents.held_vhbas();
     let waiting = vhbas.iter().filter(|(id, ..)| held.contains(id) || core.vhbas.shared.has_waiting_commands(*id));
-    let stalls = stalls.update(waiting.map(|(id, at, counters)| (*id, counters.completed, *at)));
+    // An agent that holds commands polls the array. Those completions are no progress.
+    let progress = |id, completed| if held.contains(id) { 0 } else { completed };
+    let stalls = stalls.update(waiting.map(|(id, at, counters)| (*id, progress(id, counters.completed), *at)));
     let vhbas = vhbas.into_iter().map(|(id, at, counters)| {
         let bytes = [counters.written_octets, counters.read_octets];
         let stall_ms = stalls.get(&id).copied().unwrap_or(0);

@@ -5,6 +5,8 @@ use std::collections::BTreeMap;
 use twinrail_datapath::Nanos;
 use twinrail_proto::domain::AdapterId;
 
+const SHORTEST_MS: u32 = 1_000;
+
 /// For each vHBA with waiting commands: its number of completed commands, and when that was first seen.
 #[derive(Default)]
 pub struct Stalls(BTreeMap<AdapterId, (u64, Nanos)>);
@@ -18,7 +20,7 @@ impl Stalls {
             self.0.insert(id, (completed, since));
             (id, u32::try_from(now.saturating_sub(since) / 1_000_000).unwrap_or(u32::MAX))
         };
-        waiting.map(measure).collect()
+        waiting.map(measure).filter(|(_, length)| *length >= SHORTEST_MS).collect()
     }
 }
 

@@ -188,7 +188,7 @@ impl SharedStatus {
     }
 
     pub fn has_waiting_commands(&self, adapter: AdapterId) -> bool {
-        self.facts.lock().get(&adapter).is_some_and(|(_, facts)| facts.held + facts.in_flight > 0)
+        self.facts.lock().get(&adapter).is_some_and(|(_, facts)| facts.in_flight > 0)
     }
 
     /// None: this director is not its home.

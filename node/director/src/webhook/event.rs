@@ -49,6 +49,14 @@ impl Event {
         Self { id: format!("{occurrence}/{kind}"), kind, time, text, detail: Detail::Problem(abridged.into()) }
     }
 
+    /// The end of one cause must not read as the end of an outage that continues.
+    pub fn with_remaining(mut self, outage: Option<&ClusterProblem>) -> Self {
+        if let Some(ClusterProblem { name, subject, .. }) = outage {
+            self.text += &format!(" (an outage continues: {name} at {subject})");
+        }
+        self
+    }
+
     /// The problem has spread to another profile or adapter.
     pub fn of_worsening(occurrence: &str, problem: &ClusterProblem) -> Self {
         let kind = "problem.worsened";

@@ -77,7 +77,12 @@ impl Outbox {
         for (occurrence, mut problem) in ended {
             let listed = list.problems.iter().find(|listed| listed.name == problem.name);
             problem.clear_time = listed.and_then(|listed| listed.clear_time).or(Some(timestamp(now.wall)));
-            self.push(Event::of_problem(&occurrence, &problem), now.moment);
+            let continues = |other: &&ClusterProblem| {
+                other.severity() == Severity::Critical
+                    && other.profiles.iter().any(|name| problem.profiles.contains(name))
+            };
+            let event = Event::of_problem(&occurrence, &problem).with_remaining(self.open.values().find(continues));
+            self.push(event, now.moment);
         }
         for event in opened {
             self.push(event, now.moment);

@@ -2,6 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use crate::scsi::{Response, SenseKey};
+
 #[derive(Debug, Default)]
 pub struct Failures {
     /// The LUNs with a write that was requested or refused after their last successful one.
@@ -55,6 +57,12 @@ impl Failures {
         self.unwritten.retain(|lun| is_served(*lun));
         self.failed.retain(|lun, _| is_served(*lun));
     }
+}
+
+/// Whether an application's own SCSI command has failed for good. Reservation conflicts are routine for such applications.
+pub fn is_final(response: &Response) -> bool {
+    use SenseKey::{DataProtect, HardwareError, MediumError};
+    response.sense.as_ref().is_some_and(|sense| matches!(sense.key, DataProtect | HardwareError | MediumError))
 }
 
 #[cfg(test)]

@@ -264,7 +264,7 @@ impl<T> Engine<T> {
             disk.give_up(&away, now);
             let expired = |disk: &mut Disk<T>| disk.expired(&away, now).map(|token| (token, Err(Errno::Io)));
             let (token, result) = disk.translator.next_finished().or_else(|| expired(disk))?;
-            if matches!(result, Err(Errno::Io | Errno::NoSpace)) {
+            if matches!(result, Err(Errno::Io | Errno::NoSpace | Errno::Permission)) {
                 self.changed |= self.failures.on_error(lun);
             }
             Some((token, result))
@@ -325,8 +325,10 @@ impl<T> Engine<T> {
     }
 
     pub fn counts(&self) -> Counts {
-        let waiting: usize = self.disks.values().map(Disk::waiting).sum();
-        let held = if self.attachment.is_none() { waiting + self.sent.len() } else { 0 };
+        let held = match self.attachment {
+            None => self.disks.values().map(Disk::waiting).sum::<usize>() + self.sent.len(),
+            Some(_) => self.disks.values().map(Disk::held_by_outage).sum(),
+        };
         Counts { held: held as u64, ..self.counts }
     }
 
@@ -425,6 +427,9 @@ impl<T> Engine<T> {
                     *response == not_replayed() || response.sense_code() == Some(SenseCode::LUN_NOT_SUPPORTED);
                 if !is_returned {
                     self.count(lun, response, reads, writes);
+                }
+                if matches!(owner, Owner::Passthrough { .. }) && reads + writes > 0 && failures::is_final(response) {
+                    self.changed |= self.failures.on_error(lun);
                 }
                 let Some(disk) = self.disks.get_mut(&lun).filter(|it| it.generation == generation) else { return };
                 disk.bytes_in_flight -= reads + writes;

@@ -69,6 +69,7 @@ fn restart_under_a_write(number: u8, change: Change, is_scsi: bool) {
         assert!(write.recv_timeout(Duration::from_millis(2_500)).is_err(), "{change:?}: the write did not wait");
         let outage = if change == Change::Missing { Outage::Missing } else { Outage::OtherVolume };
         until("the outage", || vhba.disks()[&1].outage.filter(|found| *found == outage));
+        assert_eq!(vhba.counts().held, 1, "{change:?}");
     }
     let returns = matches!(change, Change::Missing | Change::Restored);
     if returns {

@@ -2,7 +2,7 @@
 //!
 //! ```text
 //!   the agent's steps ───────────────────────────▶ a ring of steps  ─┐
-//!   a script's files ── at each step and query ─┐                    ├─▶ an excerpt, in the order of time
+//!   a script's files ── each round, and query ──┐                    ├─▶ an excerpt, in the order of time
 //!   a unit's journal ── at each query ──────────┴▶ a ring of output ─┘
 //! ```
 //!
@@ -115,6 +115,11 @@ impl Logbook {
         content.steps.push(&mut content.position, Line { time: SystemTime::now(), text: text.into() });
     }
 
+    /// A line of a script gets the time of the file's last change, so the files are also read when nobody asks.
+    pub fn collect_output(&self) {
+        self.content.lock().collect_files(false);
+    }
+
     /// Call this before the action, because each run of a script replaces the output of the previous one.
     pub fn note_action(&self, action: Action, has_service: bool) {
         self.note(match action {
@@ -153,6 +158,10 @@ impl Content {
     fn collect_files(&mut self, with_unfinished: bool) {
         let mut lines = self.of_start.read(with_unfinished).unwrap_or_default();
         lines.extend(self.of_stop.read(with_unfinished).unwrap_or_default());
+        if self.of_start.take_gap() | self.of_stop.take_gap() {
+            self.position += 1;
+            self.output.dropped = self.position;
+        }
         // The time of a file is coarse, and must not put output before the step that caused it.
         if let Some((_, step)) = self.steps.lines.back() {
             lines.iter_mut().for_each(|line| line.time = line.time.max(step.time));
@@ -188,7 +197,9 @@ impl Content {
 
 impl Ring {
     fn push(&mut self, position: &mut u64, mut line: Line) {
-        line.text.truncate(line.text.floor_char_boundary(MAX_LINE_BYTES));
+        if line.text.len() > MAX_LINE_BYTES {
+            line.text.replace_range(line.text.floor_char_boundary(MAX_LINE_BYTES).., " [truncated]");
+        }
         line.text.shrink_to_fit();
         *position += 1;
         self.bytes += line.text.len();
@@ -197,7 +208,7 @@ impl Ring {
             && let Some((dropped, line)) = self.lines.pop_front()
         {
             self.bytes -= line.text.len();
-            self.dropped = dropped;
+            self.dropped = self.dropped.max(dropped);
         }
     }
 }

@@ -21,6 +21,7 @@ pub struct Line {
 pub struct ScriptOutput {
     path: PathBuf,
     offset: u64,
+    has_gap: bool,
 }
 
 #[derive(Default)]
@@ -31,7 +32,7 @@ pub struct Journal {
 
 impl ScriptOutput {
     pub fn new(path: PathBuf) -> Self {
-        Self { path, offset: 0 }
+        Self { path, offset: 0, has_gap: false }
     }
 
     /// `with_unfinished`: also return a last line that has no newline yet.
@@ -39,8 +40,9 @@ impl ScriptOutput {
         let file = File::open(&self.path)?;
         let metadata = file.metadata()?;
         // A file that has shrunk was trimmed.
-        let start = if metadata.len() < self.offset { 0 } else { self.offset };
-        let start = start.max(metadata.len().saturating_sub(2 * MAX_BYTES as u64));
+        let unread = if metadata.len() < self.offset { 0 } else { self.offset };
+        let start = unread.max(metadata.len().saturating_sub(2 * MAX_BYTES as u64));
+        self.has_gap |= start > unread;
         let mut bytes = vec![0; (metadata.len() - start) as usize];
         file.read_exact_at(&mut bytes, start)?;
         if !with_unfinished {
@@ -53,6 +55,11 @@ impl ScriptOutput {
         let mut lines: Vec<Line> = newest.map(|text| Line { time, text: text.to_owned() }).collect();
         lines.reverse();
         Ok(lines)
+    }
+
+    /// Whether output was skipped since the last call.
+    pub fn take_gap(&mut self) -> bool {
+        std::mem::take(&mut self.has_gap)
     }
 
     pub fn clear(&mut self) {

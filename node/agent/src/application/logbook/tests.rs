@@ -57,6 +57,14 @@ async fn a_flood_is_bounded_and_displaces_no_step() {
 }
 
 #[tokio::test]
+async fn what_a_long_line_costs_is_marked() {
+    let mut shop = Shop::new();
+    shop.start().write_all(format!("before\n{}\n", "x".repeat(3 * MAX_BYTES)).as_bytes()).unwrap();
+    let excerpt = shop.next().await;
+    assert!(excerpt.truncated && excerpt.entries[1].text.ends_with("x [truncated]"));
+}
+
+#[tokio::test]
 async fn only_the_last_departures_are_kept() {
     let mut shop = Shop::new();
     for number in 0..2 * MAX_DEPARTED {

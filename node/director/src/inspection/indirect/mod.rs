@@ -42,6 +42,9 @@ impl Indirect {
                 last_uplink(state, AdapterKind::Vhba, &san.name, [before, san.uplinks.len()])
             }
             UpdateServer { server, .. } => running_in_maintenance(state, server),
+            BindProfile { server, .. } | ReleaseProfile { to: Some(server), .. } => {
+                target_in_maintenance(state, server).into_iter().collect()
+            }
             SetTiming { quorum_grace: Some(grace), .. } => graces_of_cluster(state, *grace),
             _ => lost_grace(state, operation).into_iter().collect(),
         };
@@ -124,6 +127,12 @@ fn running_in_maintenance(state: &State, Server { name: server, maintenance, .. 
         warning(resource_name(ResourceKind::Profile, name), Reason::Maintenance, text)
     };
     state.profiles_on(server).filter(|profile| *maintenance && !profile.is_stopped()).map(warn).collect()
+}
+
+fn target_in_maintenance(state: &State, server: &Name) -> Option<Disruption> {
+    let text = format!("server {server} is in maintenance, so it may be switched off");
+    let name = resource_name(ResourceKind::Server, server);
+    state.servers().get(server)?.value.maintenance.then(|| warning(name, Reason::Maintenance, text))
 }
 
 fn graces_of_cluster(state: &State, grace: QuorumGrace) -> Vec<Disruption> {

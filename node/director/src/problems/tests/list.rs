@@ -191,3 +191,17 @@ fn a_problem_does_not_clear_because_its_machine_is_silent() {
     assert_eq!(run(&mut list, 5..60, &detect(&state, &silent)).cleared, []);
     assert_eq!(run(&mut list, 60..70, &detect(&state, &healthy(&state))).open, []);
 }
+
+#[test]
+fn each_further_crash_is_news() {
+    let state = cluster();
+    let crash = |text: &str| {
+        let mut observed = healthy(&state);
+        let profile = observed.servers.get_mut(&name("s1")).unwrap().profiles.get_mut(&name("a")).unwrap();
+        profile.warnings.push(Cause::new(Reason::ApplicationRecovered, text));
+        detect(&state, &observed)
+    };
+    let mut list = empty();
+    assert_eq!(run(&mut list, 0..10, &crash("at 10:00")).worsened.len(), 0);
+    assert_eq!(run(&mut list, 10..20, &crash("at 10:01")).worsened.len(), 1);
+}
