@@ -4,6 +4,7 @@ use anyhow::{Context, Result, ensure};
 use twinrail_lab::{Cli, Lab, Layout, remnants};
 
 use crate::harness::in_lab;
+use crate::recovery::WITHIN;
 
 /// Identities are drawn one after the other, and these lives leave gaps and a disorder in them: a template that is extended draws for all
 /// its profiles at once.
@@ -50,21 +51,60 @@ fn a_cluster_founded_anew_gets_all_that_was_exported() -> Result<()> {
         let again = cli.run("export")?;
         ensure!(again == exported, "another file:\n{again}");
         ensure!(identities(&cli)? == profiles, "other identities");
-        unchanged(lab, &cli, &exported)
+        unchanged(lab, &cli, &exported)?;
+
+        cli.run("profile update web-1 --after web-3")?;
+        apply(lab, &cli, "[profile.web-2]\ntemplate = \"web\"", "--prune")?;
+        let left = cli.run("export")?;
+        let sections: Vec<&str> = left.lines().filter(|line| line.starts_with('[')).collect();
+        ensure!(sections == ["[lan.prod]", "[pool.macs]", "[qos.gold]", "[template.web]", "[profile.web-2]"], "{left}");
+        Ok(())
     })
 }
 
 #[test]
-fn a_portal_may_be_a_host_name() -> Result<()> {
-    in_lab(Layout::one_director(0), |lab| {
-        let (cli, port) = (lab.start_cluster()?, "iscsi://localhost/iqn.2026-11.net.example:array");
-        cli.run(&format!("san create array --port {port}"))?;
-        ensure!(cli.run("san show array")?.contains("iscsi://127.0.0.1:3260"), "the address is not kept");
-        let told = apply(lab, &cli, &format!("[san.array]\nport = \"{port}\""), "")?;
-        ensure!(told.contains("nothing changed"), "{told}");
-        cli.must_fail("san discover localhost", "127.0.0.1:3260")?;
-        cli.must_fail("san update array --port iscsi://array.invalid/iqn.a", "name").map(drop)
+fn a_file_deploys_a_profile_once_and_does_not_undo_its_takeover() -> Result<()> {
+    let file = r#"
+        lan.prod.port = "lan0"
+        server.s2 = { spare = true, labels = { rack = "b" } }
+        [profile.web]
+        vnic.eth0 = { lan = "prod", mac = "02:00:5e:00:00:07" }
+        on_server_loss = "spare"
+        deploy_to = "s1"
+    "#;
+    in_lab(Layout::one_director(2).short_timeouts(), |lab| {
+        let cli = lab.start_cluster()?;
+        for (text, options, expected) in [
+            (file, "--dry-run --exit-code", "differed from the file"),
+            (&file.replace("s1", "s7"), "", "no server 's7'"),
+            ("[lan]", "--prune", "the file is empty"),
+        ] {
+            is_refused(apply(lab, &cli, text, options), expected)?;
+        }
+        cli.must_fail("profile move web --to s2 -o json", r#""reason":"RESOURCE_NOT_FOUND""#)?;
+        apply(lab, &cli, file, "--wait")?;
+        is_refused(apply(lab, &cli, "[lan.other]", "--prune"), "profile web is deployed")?;
+        cli.wait_until("cluster show", WITHIN, |cluster| cluster.to_string().contains(r#""serverLossesCovered":1"#))?;
+        lab.power_cut("s1")?;
+        cli.wait_until("profile show web", WITHIN, |profile| profile["binding"]["server"] == "servers/s2")?;
+        apply(lab, &cli, file, "--prune --exit-code").map(drop)
     })
+}
+
+fn is_refused(result: Result<String>, expected: &str) -> Result<()> {
+    let error = result.err().with_context(|| format!("expected the error {expected:?}"))?;
+    ensure!(format!("{error:#}").contains(expected), "{error:#}");
+    Ok(())
+}
+
+fn a_portal_may_be_a_host_name(lab: &Lab, cli: &Cli) -> Result<()> {
+    let port = "iscsi://localhost/iqn.2026-11.net.example:array";
+    cli.run(&format!("san create array --port {port}"))?;
+    ensure!(cli.run("san show array")?.contains("iscsi://127.0.0.1:3260"), "the address is not kept");
+    let told = apply(lab, cli, &format!("[san.array]\nport = \"{port}\""), "")?;
+    ensure!(told.contains("nothing changed"), "{told}");
+    cli.must_fail("san discover localhost", "127.0.0.1:3260")?;
+    cli.must_fail("san update array --port iscsi://array.invalid/iqn.a", "name").map(drop)
 }
 
 /// Two files that are wrong: of one that can be known before, of the other only when its pool is there.
@@ -86,7 +126,7 @@ fn a_file_that_is_wrong_changes_nothing_or_goes_on_when_it_is_right() -> Result<
         ensure!(format!("{told:#}").contains("not done: template web"), "{told:#}");
         let done = apply(lab, &cli, &file("mac_pool = \"macs\""), "")?;
         ensure!(done.contains("unchanged  lan prod") && done.contains("created    template web"), "{done}");
-        Ok(())
+        a_portal_may_be_a_host_name(lab, &cli)
     })
 }
 

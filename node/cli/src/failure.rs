@@ -23,6 +23,8 @@ pub enum Failure {
     NotInForce(String),
     /// The client could not complete the command.
     Stopped(String),
+    /// The cluster did not match the file, and the user asked for an exit status that says so.
+    Differed,
 }
 
 impl From<Status> for Failure {
@@ -43,7 +45,24 @@ impl Failure {
             Self::Usage(_) => 2,
             Self::Unreachable(_) | Self::Refused(_) | Self::Stopped(_) | Self::Declined => 1,
             Self::NotInForce(_) => 3,
+            Self::Differed => 4,
         })
+    }
+
+    /// The director's reason code, or one of the client.
+    pub fn reason(&self) -> String {
+        let own = match self {
+            Self::Refused(status) => match status.get_details_error_info() {
+                Some(info) => return info.reason,
+                None => "CALL_FAILED",
+            },
+            Self::Usage(_) => "INVALID_USAGE",
+            Self::Unreachable(_) => "UNREACHABLE",
+            Self::Declined | Self::Stopped(_) => "NOT_COMPLETED",
+            Self::NotInForce(_) => "NOT_IN_EFFECT",
+            Self::Differed => "DIFFERED",
+        };
+        own.to_owned()
     }
 
     /// The message for standard error. If a resource was not found, queries the director for similar names.
@@ -51,6 +70,7 @@ impl Failure {
         let again = session.may_have_changed().then(|| session.request_id());
         match self {
             Self::Usage(problem) | Self::NotInForce(problem) | Self::Stopped(problem) => format!("error: {problem}"),
+            Self::Differed => "the cluster differed from the file".to_owned(),
             Self::Declined => "nothing was changed".to_owned(),
             Self::Unreachable(none) => unreachable(none, again),
             Self::Refused(status) => {

@@ -139,7 +139,7 @@ pub enum Client {
     Export(cluster_file::Export),
     /// Create or update resources from a TOML file.
     ///
-    /// Resources, adapters, mounts, uplinks and disks that are not in the file are kept, and so are omitted MAC
+    /// By default, resources, adapters, mounts, uplinks and disks that are not in the file are kept, as are omitted MAC
     /// addresses, WWNs and IP addresses. Other settings omitted from an entry return to their defaults. The file is
     /// validated first and then applied one resource at a time. If a step fails, it is safe to apply the file again.
     Apply(cluster_file::Apply),
@@ -176,7 +176,12 @@ async fn answer(options: Options, request: Request, program: clap::Command) -> E
     match result {
         Ok(()) => ExitCode::SUCCESS,
         Err(failure) => {
-            eprintln!("{}", failure.explain(&session).await);
+            let text = failure.explain(&session).await;
+            eprintln!("{text}");
+            if session.format() == Format::Json {
+                let message = text.trim_start_matches("error: ");
+                eprintln!("{}", serde_json::json!({"reason": failure.reason(), "message": message}));
+            }
             failure.exit_code()
         }
     }

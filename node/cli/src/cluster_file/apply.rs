@@ -16,7 +16,7 @@ use super::plan::plan;
 use super::present::Present;
 use super::secrets::take_secrets;
 use super::step::{Change, Difference, Step};
-use super::{ClusterFile, Failure, format};
+use super::{ClusterFile, Failure, format, placement, prune};
 use crate::Format;
 use crate::commands::follow_all;
 use crate::confirm::{describe, is_refused};
@@ -36,6 +36,12 @@ pub struct Apply {
     /// After making changes, wait until all deployed profiles are ready.
     #[arg(long)]
     wait: bool,
+    /// Also delete the resources that the file neither lists nor needs. A deployed profile is never deleted.
+    #[arg(long)]
+    prune: bool,
+    /// Exit with status 4 if the cluster differed from the file. With --dry-run, this detects drift.
+    #[arg(long)]
+    exit_code: bool,
 }
 
 impl Apply {
@@ -50,19 +56,22 @@ impl Apply {
         let present = Present::read(session, false).await?;
         give_ports(&mut file, &present);
         let described = present.describe()?;
-        let steps = steps(&file, &present, &described).map_err(|problems| wrong(&source, problems))?;
-        let previews = try_all(session, &steps, &referred(&[&described, &file]))
-            .await?
-            .map_err(|problems| wrong(&source, problems))?;
+        let mut steps = steps(&file, &present, &described).map_err(|problems| wrong(&source, problems))?;
+        let references = referred(&[&described, &file]);
+        if self.prune {
+            steps.extend(prune::steps(&steps, &present, &references).map_err(|problems| wrong(&source, problems))?);
+        }
+        let previews = try_all(session, &steps, &references).await?.map_err(|problems| wrong(&source, problems))?;
         check_disruptions(session, &previews, &source)?;
         let mut report = Report { json: session.format() == Format::Json, previews, ..Report::default() };
         let done = perform(session, &steps, &mut report).await;
         report.end(session.dry_run(), done.is_ok());
         if !steps.is_empty() {
             let followed = follow_all(session, self.wait && done.is_ok(), |_| true).await;
-            return done.and(followed);
+            done.and(followed)?;
         }
-        done
+        let has_differed = steps.iter().any(|step| step.change != Change::Unchanged);
+        if self.exit_code && has_differed { Err(Failure::Differed) } else { Ok(()) }
     }
 }
 
@@ -134,7 +143,7 @@ fn steps(file: &ClusterFile, present: &Present, described: &ClusterFile) -> Resu
         }
     }
     match plan(&without, present, described, &secrets) {
-        Ok(steps) if problems.is_empty() => Ok(steps),
+        Ok(steps) if problems.is_empty() => Ok([steps, placement::steps(file, present)].concat()),
         planned => {
             problems.extend(planned.err().into_iter().flatten());
             Err(problems)
@@ -153,7 +162,10 @@ async fn try_all(
     let mut previews = Previews::new();
     let mut changed = BTreeSet::new();
     for step in steps {
-        let waits = waits(&step.resource, references, &changed);
+        let waits = match step.change {
+            Change::Deleted => references.values().any(|used| used.contains(&step.resource)),
+            _ => waits(&step.resource, references, &changed),
+        };
         for (position, call) in step.calls.iter().enumerate() {
             let waits = waits || step.calls[..position].iter().any(|earlier| call.may_need(earlier));
             match call.clone().send(session, true).await.map_err(Failure::from) {
@@ -210,7 +222,7 @@ fn stopped(done: usize, why: Failure, left: &[Step]) -> Failure {
             format!("no director can be reached: {}", tried.join(", "))
         }
         Failure::Usage(why) | Failure::Stopped(why) | Failure::NotInForce(why) => why,
-        Failure::Declined => unreachable!("steps do not prompt"),
+        Failure::Declined | Failure::Differed => unreachable!("steps only make calls"),
     };
     let failed = &left[0].resource;
     let begun = state.map(|state| format!("\n{state}: {failed}")).unwrap_or_default();
@@ -240,8 +252,8 @@ struct Report {
     json: bool,
     previews: Previews,
     items: Vec<serde_json::Value>,
-    /// Created, updated, unchanged.
-    counts: [usize; 3],
+    /// Created, updated, unchanged, deleted.
+    counts: [usize; 4],
 }
 
 impl Report {
@@ -250,6 +262,7 @@ impl Report {
             Change::Created => (0, "created"),
             Change::Updated => (1, "updated"),
             Change::Unchanged => (2, "unchanged"),
+            Change::Deleted => (3, "deleted"),
         };
         self.counts[place] += 1;
         if self.json {
@@ -269,17 +282,18 @@ impl Report {
     }
 
     fn end(self, dry_run: bool, whole: bool) {
-        let [created, updated, unchanged] = self.counts;
+        let [created, updated, unchanged, deleted] = self.counts;
+        let pruned = if deleted > 0 { format!(", {deleted} deleted") } else { String::new() };
         let impact = describe(&as_plan(self.previews.values().flatten()), usize::MAX);
         if dry_run && !self.json && !impact.is_empty() {
             say(format_args!("\n{impact}"));
         }
-        match (dry_run, created + updated) {
+        match (dry_run, created + updated + deleted) {
             _ if self.json => print_json(&self.items.into()),
             (true, 0) => say("\nnothing would change"),
             (true, _) => say("\ndry run: nothing was changed"),
             (false, 0) if whole => say("\nnothing changed: the cluster already matches the file"),
-            (false, _) => say(format_args!("\n{created} created, {updated} updated, {unchanged} unchanged")),
+            (false, _) => say(format_args!("\n{created} created, {updated} updated, {unchanged} unchanged{pruned}")),
         }
     }
 }

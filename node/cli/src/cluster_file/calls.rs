@@ -2,6 +2,7 @@
 
 use prost_types::FieldMask;
 use tonic::Status;
+use twinrail_proto::domain::ResourceKind;
 use twinrail_proto::grpc::update::changes;
 use twinrail_proto::grpc::v1;
 
@@ -32,6 +33,16 @@ pub enum Call {
     UpdateVnicFields(v1::Vnic, FieldMask),
     CreateVhba(String, String, v1::Vhba),
     UpdateVhba(v1::Vhba),
+    UpdateServer(Box<v1::Server>),
+    Deploy {
+        name: String,
+        server: String,
+    },
+    Delete {
+        kind: ResourceKind,
+        name: String,
+        etag: String,
+    },
 }
 
 impl Call {
@@ -107,6 +118,23 @@ impl Call {
             Self::UpdateVhba(vhba) => {
                 update!(vhbas: get_vhba(GetVhbaRequest), update_vhba(UpdateVhbaRequest { vhba, force }))
             }
+            Self::UpdateServer(server) => {
+                let server = *server;
+                update!(servers: get_server(GetServerRequest), update_server(UpdateServerRequest { server, force }))
+            }
+            Self::Deploy { name, server } => send!(profiles.deploy_profile(DeployProfileRequest { name, server })),
+            Self::Delete { kind, name, etag } => match kind {
+                ResourceKind::Profile => send!(profiles.delete_profile(DeleteProfileRequest { name, etag })),
+                ResourceKind::Template => send!(templates.delete_template(DeleteTemplateRequest { name, etag })),
+                ResourceKind::Lan => send!(lans.delete_lan(DeleteLanRequest { name, etag })),
+                ResourceKind::San => send!(sans.delete_san(DeleteSanRequest { name, etag })),
+                ResourceKind::QosPolicy => send!(qos_policies.delete_qos_policy(DeleteQosPolicyRequest { name, etag })),
+                ResourceKind::AccessList => {
+                    send!(access_lists.delete_access_list(DeleteAccessListRequest { name, etag }))
+                }
+                ResourceKind::Pool => send!(pools.delete_pool(DeletePoolRequest { name, etag })),
+                _ => unreachable!("a cluster file cannot create a {}", kind.noun()),
+            },
         };
         Ok(outcome.unwrap_or_default())
     }

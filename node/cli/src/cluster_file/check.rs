@@ -13,13 +13,19 @@ use crate::failure::closest;
 /// Returns all problems. `described` is `present` in the file's representation.
 pub fn check(file: &ClusterFile, present: &Present, described: &ClusterFile) -> Vec<String> {
     let mut problems = Vec::new();
-    for (place, kind, name) in references(file) {
+    let servers = file.server.keys().map(|name| (format!("server {name}"), ResourceKind::Server, name));
+    // The first server of a deployed profile may have been deleted since.
+    let deployed = present.profiles.iter().filter(|(_, profile)| profile.binding.is_some());
+    let settled: BTreeSet<String> = deployed.map(|(name, _)| format!("deployment {name}: deploy_to")).collect();
+    for (place, kind, name) in
+        references(file).into_iter().chain(servers).filter(|(place, ..)| !settled.contains(place))
+    {
         let known = known(kind, file, present);
         if !known.contains(&name.to_string()) {
             let meant = closest(name.as_str(), &known);
             let meant = meant.map(|meant| format!("; did you mean '{meant}'?")).unwrap_or_default();
-            problems
-                .push(format!("{place}: there is no {} '{name}' in the file or in the cluster{meant}", kind.noun()));
+            let scope = if kind == ResourceKind::Server { "" } else { "in the file or " };
+            problems.push(format!("{place}: there is no {} '{name}' {scope}in the cluster{meant}", kind.noun()));
         }
     }
     problems.extend(dependencies::cycle(file, described));
@@ -40,7 +46,7 @@ pub fn referred(files: &[&ClusterFile]) -> BTreeMap<String, BTreeSet<String>> {
 }
 
 /// The name of the file's section for this kind, with which the names of steps begin.
-fn section(kind: ResourceKind) -> &'static str {
+pub fn section(kind: ResourceKind) -> &'static str {
     match kind {
         ResourceKind::Lan => "lan",
         ResourceKind::San => "san",
@@ -76,6 +82,10 @@ fn references(file: &ClusterFile) -> Vec<Reference<'_>> {
     }
     for (name, profile) in &file.profile {
         let place = format!("profile {name}");
+        if let Some(server) = &profile.deploy_to {
+            all.push((format!("deployment {name}: deploy_to"), ResourceKind::Server, server));
+            all.push((format!("deployment {name}"), ResourceKind::Profile, name));
+        }
         all.extend(profile.template.iter().map(|it| (format!("{place}: template"), ResourceKind::Template, it)));
         all.extend(profile.after.iter().map(|other| (format!("{place}: after"), ResourceKind::Profile, other)));
         all.extend(profile.vnic.iter().flatten().flat_map(|(name, vnic)| of_adapter(&place, name, vnic)));
@@ -133,6 +143,7 @@ fn known(kind: ResourceKind, file: &ClusterFile, present: &Present) -> Vec<Strin
         ResourceKind::AccessList => names(&file.access_list, &present.access_lists),
         ResourceKind::Template => names(&file.template, &present.templates),
         ResourceKind::Profile => names(&file.profile, &present.profiles),
+        ResourceKind::Server => present.servers.keys().map(Name::to_string).collect(),
         _ => present.directors.keys().map(Name::to_string).collect(),
     }
 }

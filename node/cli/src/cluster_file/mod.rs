@@ -8,8 +8,8 @@
 //!
 //! * The same state gives the same text, byte for byte.
 //! * Applying a text twice changes nothing the second time.
-//! * A resource, adapter, mount, uplink or disk that is not in the file stays. A section that is in the file is
-//!   complete.
+//! * A resource, adapter, mount, uplink or disk that is not in the file stays, unless `prune` deletes the resource.
+//!   A section that is in the file is complete.
 
 mod adapters;
 mod addresses;
@@ -22,9 +22,11 @@ mod dependencies;
 mod entries;
 mod export;
 mod format;
+mod placement;
 mod plan;
 mod present;
 mod profiles;
+mod prune;
 mod secrets;
 mod step;
 #[cfg(test)]

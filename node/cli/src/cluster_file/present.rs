@@ -14,6 +14,7 @@ use crate::session::{Session, list_all};
 #[derive(Debug, Default)]
 pub struct Present {
     pub directors: BTreeMap<Name, v1::Director>,
+    pub servers: BTreeMap<Name, v1::Server>,
     pub lans: BTreeMap<Name, v1::Lan>,
     pub sans: BTreeMap<Name, v1::San>,
     pub pools: BTreeMap<Name, v1::Pool>,
@@ -40,6 +41,7 @@ impl Present {
                 other => other?,
             },
             directors: read!(directors.list_directors(ListDirectorsRequest), directors),
+            servers: read!(servers.list_servers(ListServersRequest), servers),
             lans: read!(lans.list_lans(ListLansRequest), lans),
             sans: read!(sans.list_sans(ListSansRequest), sans),
             pools: read!(pools.list_pools(ListPoolsRequest), pools),
@@ -61,6 +63,7 @@ impl Present {
             template: all(&self.templates, Template::describe)?,
             pool,
             profile,
+            server: BTreeMap::new(),
         })
     }
 }

@@ -12,6 +12,7 @@ pub enum Change {
     Created,
     Updated,
     Unchanged,
+    Deleted,
 }
 
 /// A changed field of an existing resource, in the file's notation.

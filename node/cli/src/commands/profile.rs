@@ -76,7 +76,7 @@ pub enum ProfileCommand {
         name: String,
         /// Server to deploy the profile on. It must not be a dedicated spare [default: the shared spare with the most
         /// free memory]
-        #[arg(long)]
+        #[arg(long, visible_alias = "to")]
         server: Option<String>,
         #[command(flatten)]
         how: Binding,
@@ -112,7 +112,7 @@ pub enum ProfileCommand {
         /// Name of the profile.
         name: String,
         /// Server to move the profile to. It may be a spare.
-        #[arg(long)]
+        #[arg(long, visible_alias = "to")]
         server: String,
         /// Only prepare the server for the live migration of the profile's virtual machine.
         ///

@@ -39,6 +39,19 @@ pub struct ClusterFile {
     pub access_list: BTreeMap<Name, AccessList>,
     pub template: BTreeMap<Name, Template>,
     pub profile: BTreeMap<Name, Profile>,
+    /// Not exported, so that an export also applies to a cluster with other servers.
+    #[serde(skip_serializing_if = "is_default")]
+    pub server: BTreeMap<Name, Server>,
+}
+
+/// The settings that decide which profiles a server takes over.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+pub struct Server {
+    /// A takeover changes this, so an omitted value is kept.
+    pub spare: Option<bool>,
+    pub shared_spare: bool,
+    pub labels: BTreeMap<String, String>,
 }
 
 fn is_default<T: Default + PartialEq>(value: &T) -> bool {

@@ -253,6 +253,9 @@ pub struct Profile {
     pub description: String,
     #[serde(skip_serializing_if = "is_default")]
     pub template: Option<Name>,
+    /// The server for a profile that is not deployed. It is not exported.
+    #[serde(skip_serializing_if = "is_default")]
+    pub deploy_to: Option<Name>,
     #[serde(skip_serializing_if = "is_default")]
     pub vnic: Option<BTreeMap<Name, Vnic>>,
     #[serde(skip_serializing_if = "is_default")]
@@ -290,6 +293,7 @@ pub struct Profile {
 impl Profile {
     pub fn application(&self) -> Application {
         let Self {
+            deploy_to: _,
             description: _,
             template: _,
             vnic: _,
@@ -343,6 +347,7 @@ impl Profile {
             priority,
         } = recovery;
         Self {
+            deploy_to: self.deploy_to,
             description: self.description,
             template: self.template,
             vnic: self.vnic,

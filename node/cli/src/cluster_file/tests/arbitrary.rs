@@ -214,6 +214,7 @@ pub fn file() -> impl Strategy<Value = ClusterFile> {
         qos,
         template,
         profile,
+        server: BTreeMap::new(),
     })
 }
 

@@ -87,6 +87,9 @@ impl Fake {
                 let it = self.with_wwns(it, None);
                 created_in(&mut self.profile(&parent).vhbas, id, it);
             }
+            Call::UpdateServer(_) | Call::Deploy { .. } | Call::Delete { .. } => {
+                unreachable!("only lab tests send these")
+            }
             Call::UpdateVhba(it) => {
                 let (parent, id) = adapter(&it.name);
                 let before = self.profile(&parent).vhbas.remove(&id).expect("the vHBA is there");
