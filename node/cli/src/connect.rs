@@ -2,13 +2,14 @@
 //! without a scheme means TLS if the user has a certificate.
 
 use std::error::Error;
-use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::time::timeout;
 use tonic::transport::{Channel, Endpoint};
 use twinrail_proto::domain::api_address;
-use twinrail_security::{Connector, Credentials, Trust};
+use twinrail_security::{Connector, Trust};
+
+use crate::credentials::Login;
 
 /// Idle time on a stream before the client sends a keepalive ping.
 const PING_EVERY: Duration = Duration::from_secs(1);
@@ -19,7 +20,7 @@ pub const NO_CREDENTIALS: &str = "https needs a user's certificate; create one w
     NAME` and pass its directory with --credentials";
 
 /// See [`crate::credentials::find`].
-pub type Found = Option<Result<Arc<Credentials>, String>>;
+pub type Found = Option<Result<Login, String>>;
 
 pub fn uses_tls(text: &str, credentials: &Found) -> bool {
     text.starts_with("https://") || credentials.is_some() && !text.contains("://") && !text.starts_with("unix:")
@@ -27,12 +28,15 @@ pub fn uses_tls(text: &str, credentials: &Found) -> bool {
 
 /// If an `http` endpoint has no port, tries the API's default port and then port 80, where a proxy may listen.
 pub async fn connect(text: &str, credentials: &Found, limit: Duration, ping: bool) -> Result<Channel, String> {
+    if let Some(Ok(login)) = credentials {
+        login.check(text.starts_with("unix:") || uses_tls(text, credentials))?;
+    }
     if text.starts_with("unix:") {
         return connect_to(text.to_owned(), None, limit, ping).await;
     }
     if uses_tls(text, credentials) {
         let credentials = credentials.clone().unwrap_or(Err(NO_CREDENTIALS.to_owned()))?;
-        return connect_tls(text, Trust::Client(credentials), limit, ping).await;
+        return connect_tls(text, credentials.trust()?, limit, ping).await;
     }
     let url = if text.contains("://") { text.to_owned() } else { format!("http://{text}") };
     let whole = api_address::with_port(&url).map_or_else(|| url.clone(), |it| format!("http://{it}"));

@@ -11,6 +11,7 @@ Exit status:
   1  The request failed or was rejected
   2  The command line is invalid
   3  The change is committed but has not taken effect, or the server is not ready in time
+  4  With `apply --exit-code`: the cluster differed from the file
 
 Examples:
   twinrail status
@@ -112,6 +113,7 @@ const EXAMPLES: &[(&str, &str)] = &[
     ("user create", "anna --role network-admin,storage-admin"),
     ("user update", "anna --role viewer"),
     ("user certificate", "anna --dir anna-credentials"),
+    ("user token create", "ci pipeline --expires 90d"),
     ("token create", "--server s1"),
     ("token create", "--director d2"),
     ("cluster update", "--director-lost-after 200ms --lease 3s"),
@@ -135,6 +137,7 @@ const EXAMPLES: &[(&str, &str)] = &[
     ("export", "--without-identities > staging.toml"),
     ("apply", "-f cluster.toml --dry-run"),
     ("apply", "-f cluster.toml --wait"),
+    ("apply", "-f cluster.toml --prune --dry-run --exit-code"),
     ("completion", "bash > /etc/bash_completion.d/twinrail"),
 ];
 

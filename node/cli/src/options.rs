@@ -17,8 +17,8 @@ pub struct Options {
     // Not clap's `env`: the variable would count as an argument and defeat `arg_required_else_help`.
     #[arg(long, global = true, hide_short_help = true, value_name = "URL", value_delimiter = ',')]
     pub(crate) endpoint: Vec<String>,
-    /// Directory with your key and certificate, for https endpoints [env: TWINRAIL_CREDENTIALS]
-    /// [default: ~/.config/twinrail]
+    /// Directory with your key and certificate, or with ca.crt and an API token, for https endpoints
+    /// [env: TWINRAIL_CREDENTIALS] [default: ~/.config/twinrail]
     #[arg(long, global = true, hide_short_help = true, value_name = "DIR")]
     pub(crate) credentials: Option<PathBuf>,
     /// Timeout for each request, and for waiting until a change takes effect [default: 10s; 2.5 leases, if that is

@@ -9,7 +9,7 @@ use twinrail_proto::grpc::v1;
 use twinrail_security::Credentials;
 
 use super::connect::uses_tls;
-use super::credentials;
+use super::credentials::{self, Login};
 use super::endpoints::Endpoints;
 use super::{Format, Options};
 
@@ -122,7 +122,8 @@ impl Session {
     /// Returns `None` if the current endpoint does not use TLS.
     pub fn credentials_in_use(&self) -> Option<&Credentials> {
         let found = self.endpoints.credentials();
-        found.as_ref().filter(|_| uses_tls(self.endpoint(), found))?.as_deref().ok()
+        let Some(Ok(Login::Certificate(credentials))) = found else { return None };
+        uses_tls(self.endpoint(), found).then_some(credentials)
     }
 
     /// The endpoint that responded last.
@@ -151,6 +152,11 @@ impl Session {
         let mut request = Request::new(message);
         if let Ok(actor) = self.actor.as_bytes().try_into() {
             request.metadata_mut().insert("x-twinrail-actor", actor);
+        }
+        if let Some(Ok(Login::Token { secret, .. })) = self.endpoints.credentials()
+            && let Ok(header) = format!("Bearer {secret}").parse()
+        {
+            request.metadata_mut().insert("authorization", header);
         }
         request
     }

@@ -261,7 +261,7 @@ impl Director {
         self.spawn_bulk("API", async move {
             let (routes, reporter) = api::router(Cluster::new(core.clone()));
             let watching = tokio::spawn(health::report_health(core.clone(), reporter));
-            if let Err(error) = server().add_routes(routes).serve_with_incoming(incoming).await {
+            if let Err(error) = server().accept_http1(true).add_routes(routes).serve_with_incoming(incoming).await {
                 tracing::error!(%error, "the API server failed");
             }
             watching.abort();

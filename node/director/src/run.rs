@@ -80,7 +80,8 @@ async fn run_until_told(mut config: DirectorConfig) -> Result<(), DirectorError>
     let socket = config.socket().map(bind).transpose()?;
     let (to_directors, directors) = acceptor(&security)?;
     let (to_agents, agents) = acceptor(&security)?;
-    let (to_public, public_callers) = acceptor(&security)?;
+    let (mut to_public, public_callers) = acceptor(&security)?;
+    to_public.tls = to_public.tls.map(twinrail_security::with_http1);
 
     let (news, heard) = mpsc::channel(DATAPATH_NEWS);
     let datapath =

@@ -8,6 +8,7 @@
 //! A certificate proves identity only. Permissions are in the replicated state. See
 //! `docs/how-to/security.md`.
 
+pub mod api_token;
 mod authorities;
 mod authority;
 mod browser;
@@ -31,5 +32,5 @@ pub use connector::{Connector, HandshakeError, Stream, presents_another_ca};
 pub use credentials::{Credentials, PrivateKey};
 pub use error::SecurityError;
 pub use session::{SESSION_LIFETIME, Secret, SessionToken};
-pub use tls::{DirectorCertificate, Trust, acceptor, presented};
+pub use tls::{DirectorCertificate, Trust, acceptor, presented, with_http1};
 pub use token::{TOKEN_LIFETIME, Token, TokenError};

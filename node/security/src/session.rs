@@ -42,11 +42,15 @@ pub struct SessionToken {
     pub ends: Seconds,
 }
 
+pub(crate) fn bearer(authorization: &str) -> Option<&str> {
+    let (scheme, token) = authorization.split_once(' ')?;
+    scheme.eq_ignore_ascii_case("bearer").then(|| token.trim())
+}
+
 impl SessionToken {
     /// The token in an `authorization` header. Other credentials, such as those for a proxy, are ignored.
     pub fn in_header(value: &str) -> Option<&str> {
-        let (scheme, token) = value.split_once(' ')?;
-        Some(token.trim()).filter(|it| scheme.eq_ignore_ascii_case("bearer") && it.starts_with(PREFIX))
+        bearer(value).filter(|token| token.starts_with(PREFIX))
     }
 
     /// Does not check the signature.

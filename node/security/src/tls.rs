@@ -178,6 +178,13 @@ pub fn acceptor(own: Arc<DirectorCertificate>) -> Result<TlsAcceptor, SecurityEr
     Ok(Arc::new(config).into())
 }
 
+/// Also offers HTTP/1.1, for the public API.
+pub fn with_http1(acceptor: TlsAcceptor) -> TlsAcceptor {
+    let mut config = ServerConfig::clone(acceptor.config());
+    config.alpn_protocols.push(b"http/1.1".to_vec());
+    Arc::new(config).into()
+}
+
 /// The certificate that the caller has proved to hold, if any.
 pub fn presented(connection: &ServerConnection) -> Option<Certificate> {
     Certificate::from_der(connection.peer_certificates()?.first()?).ok()

@@ -1,11 +1,11 @@
 //! Users, their roles, and the keys by which users and servers are known.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use super::Name;
+use super::{Name, UnixMillis};
 
 /// The first 128 bits of the SHA-256 of a public key; as text, 32 hexadecimal digits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -43,6 +43,21 @@ pub struct User {
     pub roles: BTreeSet<Role>,
     /// Only certificates for this key are the user's. None: no certificate was issued yet.
     pub key: Option<KeyId>,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub tokens: BTreeMap<Name, ApiToken>,
+}
+
+/// A secret with which a program acts as a user.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ApiToken {
+    pub hash: KeyId,
+    pub expires: UnixMillis,
+}
+
+impl User {
+    pub fn token_with(&self, hash: KeyId) -> Option<(&Name, &ApiToken)> {
+        self.tokens.iter().find(|(_, token)| token.hash == hash)
+    }
 }
 
 impl fmt::Display for KeyId {

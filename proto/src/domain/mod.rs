@@ -32,7 +32,7 @@ mod upgrade;
 mod uplink;
 mod volume;
 
-pub use access::{KeyId, Role, User};
+pub use access::{ApiToken, KeyId, Role, User};
 pub use access_list::{AccessList, AccessRule, AccessRuleError, Direction, MAX_RULES, PortRange};
 pub use adapter::{
     Adapter, AdapterKind, Binding, BindingPhase, Home, MacSource, PendingRelease, Prepared, Profile, Renamed,

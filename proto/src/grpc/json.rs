@@ -33,7 +33,7 @@ pub(super) fn dynamic<M: Message + Name>(message: &M) -> DynamicMessage {
 }
 
 /// Dynamic messages keep maps in no order; people and golden files want one.
-fn sort_maps(json: &mut Value, descriptor: &MessageDescriptor) {
+pub(super) fn sort_maps(json: &mut Value, descriptor: &MessageDescriptor) {
     for field in descriptor.fields() {
         if let Some(value) = json.get_mut(field.json_name()) {
             sort_field(value, &field);

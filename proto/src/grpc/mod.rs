@@ -19,4 +19,6 @@ pub const FILE_DESCRIPTOR_SET: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "
 pub mod behavior;
 pub mod convert;
 pub mod json;
+pub mod openapi;
+pub mod transcode;
 pub mod update;

@@ -115,6 +115,7 @@ fn count(events: &[Event]) -> String {
 fn describe(operation: &Operation) -> (&'static str, String, String) {
     use Operation::*;
     let on = |verb, kind, name: &Name| (verb, ResourceKey { kind, name: name.clone() }.to_string(), String::new());
+    let token = |verb, user, name| (verb, format!("users/{user}"), format!(": {name}"));
     let adapter = |verb, profile, kind, name| (verb, adapter_path(profile, kind, name), String::new());
     match operation {
         TakeBack { operation, .. } => describe(operation),
@@ -154,6 +155,8 @@ fn describe(operation: &Operation) -> (&'static str, String, String) {
         JoinServer { name, .. } => on("join", ResourceKind::Server, name),
         CreateUser(it) => on("create", ResourceKind::User, &it.name),
         UpdateUser { user, .. } => on("update", ResourceKind::User, &user.name),
+        CreateApiToken { user, name, .. } => token("create an API token for", user, name),
+        DeleteApiToken { user, name } => token("delete an API token of", user, name),
         SetUserKey { user, .. } => on("issue a certificate to", ResourceKind::User, user),
         NoteToken { machine } => ("make a token for", machine.to_string(), String::new()),
         NoteRefusal { method } => ("call", cut(method), String::new()),

@@ -1,9 +1,9 @@
 use serde::{Deserialize, Serialize};
 use twinrail_proto::domain::{
-    AccessList, AdapterId, AdapterKind, AdminState, Application, Claims, ClusterProblem, Description, Director,
-    DirectorId, Epoch, FailoverReceipt, HomeMove, KeyId, Lan, MacAddress, MoveProblem, Name, PendingRelease, PhaseTime,
-    Pool, Prepared, QosPolicy, QuorumGrace, RailAddresses, Renamed, ResourceKey, Revision, SanSpec, Server, Template,
-    Timing, UnixMillis, User, Volume, Wwn,
+    AccessList, AdapterId, AdapterKind, AdminState, ApiToken, Application, Claims, ClusterProblem, Description,
+    Director, DirectorId, Epoch, FailoverReceipt, HomeMove, KeyId, Lan, MacAddress, MoveProblem, Name, PendingRelease,
+    PhaseTime, Pool, Prepared, QosPolicy, QuorumGrace, RailAddresses, Renamed, ResourceKey, Revision, SanSpec, Server,
+    Template, Timing, UnixMillis, User, Volume, Wwn,
 };
 
 use super::compatibility::rules;
@@ -205,6 +205,15 @@ pub enum Operation {
     SetUserKey {
         user: Name,
         key: KeyId,
+    },
+    CreateApiToken {
+        user: Name,
+        name: Name,
+        token: ApiToken,
+    },
+    DeleteApiToken {
+        user: Name,
+        name: Name,
     },
     /// Only adds an audit entry: a token was created for this machine.
     NoteToken {

@@ -52,8 +52,8 @@ use std::time::Duration;
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use twinrail_proto::domain::{
-    AccessList, Adapter, AdapterId, Director, FailoverReceipt, KeyId, Lan, MacAddress, Name, Pool, Profile, QosPolicy,
-    Revision, San, Server, Template, Timing, UnixMillis, User, Wwn,
+    AccessList, Adapter, AdapterId, ApiToken, Director, FailoverReceipt, KeyId, Lan, MacAddress, Name, Pool, Profile,
+    QosPolicy, Revision, San, Server, Template, Timing, UnixMillis, User, Wwn,
 };
 
 pub use bandwidth::{Link, LinkLoad, LinkSpeeds, reservable};
@@ -192,6 +192,11 @@ impl State {
     pub fn user_with(&self, key: KeyId, name: &Name) -> Option<&User> {
         let named = self.users().get(name).into_iter();
         named.chain(self.users().values()).map(|it| &it.value).find(|it| it.key == Some(key))
+    }
+
+    /// The API token with this hash, with its user and its name.
+    pub fn api_token(&self, hash: KeyId) -> Option<(&User, (&Name, &ApiToken))> {
+        self.users().values().find_map(|user| Some((&user.value, user.value.token_with(hash)?)))
     }
 
     /// Whether this key belonged to a deleted server or a forgotten machine.

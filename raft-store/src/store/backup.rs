@@ -86,6 +86,16 @@ impl Backup {
         self.image.state.directors().values().map(|it| &it.value)
     }
 
+    /// The API tokens that a restore makes valid, as `USER/TOKEN`.
+    pub fn api_tokens(&self, now: UnixMillis) -> Vec<String> {
+        let mut names = Vec::new();
+        for (user, found) in self.image.state.users() {
+            let valid = found.value.tokens.iter().filter(|(_, token)| now < token.expires);
+            names.extend(valid.map(|(name, _)| format!("{user}/{name}")));
+        }
+        names
+    }
+
     /// See [`Known::with_grace`](super::Known::with_grace).
     pub fn others_with_grace(&self, identity: &Identity) -> Vec<Name> {
         self.image.state.others_with_grace(identity.director)

@@ -196,6 +196,8 @@ pub const CALLS: &[Call] = &[
     refuses("UserService/IssueCertificate", r#"{"name": "users/bert", "publicKey": "AAAA"}"#, &["public_key"]),
     answers("UserService/IssueCertificate", r#"{"name": "users/bert", "publicKey": "MFkwEwYHKoZIzj0CAQYIKoZIzj0DAQcDQgAEquMl1qoBoZSxPC6hO6RL86dA1Y2QoRnA8cwmlp9Veh7jX5If4Xjb/UJcT2nKvUfUwzcA6oX7fQsCRquQmcqPTA=="}"#, &[]).remembering(&[("certificate", "/certificate/certificate")]),
     answers("UserService/GetOwnCertificate", "{}", &[]).remembering(&[("certificate", "/certificate")]),
+    refuses("UserService/CreateApiToken", r#"{"name": "users/bert", "tokenId": "ci", "hash": "twra1.0"}"#, &["32 hexadecimal digits"]),
+    refuses("UserService/DeleteApiToken", r#"{"name": "users/bert", "tokenId": "ci"}"#, &["has no token"]),
     answers("UserService/RenameUser", r#"{"name": "users/bert", "newId": "carl"}"#, &[("/user/name", r#""users/carl""#)]),
     answers("UserService/GetUser", r#"{"name": "users/carl"}"#, &[("/roles/0", r#""ROLE_NETWORK_ADMIN""#)]),
     answers("UserService/DeleteUser", r#"{"name": "users/carl"}"#, &[("/outcome/effects/0/resource", r#""users/carl""#)]),

@@ -2,6 +2,7 @@
 
 mod from_open;
 mod joining;
+mod json;
 mod ports;
 mod reinstalled;
 mod renewals;

@@ -6,10 +6,10 @@ use anyhow::{Context, Result, ensure};
 use prost::Message;
 use tonic::Code;
 use twinrail_lab::scenario::wait_until;
-use twinrail_lab::{Layout, api};
+use twinrail_lab::{Lab, Layout, api};
 use twinrail_proto::grpc::FILE_DESCRIPTOR_SET;
 
-use super::{call, configuration, token_file};
+use super::{call, configuration, json, token_file};
 use crate::harness::in_lab;
 
 const ROLES: [&str; 5] = ["viewer", "server-admin", "network-admin", "storage-admin", "cluster-admin"];
@@ -27,6 +27,37 @@ fn may(role: &str, service: &str, method: &str) -> bool {
     };
     let makes_token = role == "server-admin" && method == "CreateServerToken" || method == "CreateLoginToken";
     reads || makes_token || role == "cluster-admin" || changes.contains(&service.trim_end_matches("Service"))
+}
+
+fn expected_refusal(caller: &str, service: &str, method: &str) -> Option<Code> {
+    match caller {
+        _ if method == "RedeemLoginToken" => Some(Code::Unauthenticated),
+        "nobody" => Some(Code::Unauthenticated),
+        role if role != "server" && may(role, service, method) => None,
+        _ => Some(Code::PermissionDenied),
+    }
+}
+
+/// `options` give curl the caller's credentials.
+fn check_json(lab: &Lab, director: &str, caller: &str, options: &str, methods: &[(&str, &str)]) -> Result<()> {
+    let is_token = options.contains("Bearer");
+    let rotates_ca = |method| caller == "cluster-admin" && method == "RotateCa" && !is_token;
+    let methods = methods.iter().filter(|(_, method)| !method.starts_with("Watch") && !rotates_ca(*method));
+    let paths: Vec<_> = methods.clone().map(|(service, method)| format!("/twinrail.v1.{service}/{method}")).collect();
+    let statuses = json::statuses(lab, director, &format!("{options} --json {{}}"), &paths)?;
+    ensure!(statuses.len() == paths.len(), "{statuses:?}");
+    for ((service, method), status) in methods.zip(statuses) {
+        let gives_credentials = method.starts_with("Create") && method.ends_with("Token")
+            || method.ends_with("Certificate")
+            || ["RotateCa", "ApproveMachine"].contains(method);
+        let expected: &[u16] = match expected_refusal(caller, service, method) {
+            Some(Code::Unauthenticated) => &[401],
+            None if !(is_token && gives_credentials) => &[200, 400, 404],
+            _ => &[403],
+        };
+        ensure!(expected.contains(&status), "{method} by {caller} with {options}: {status}");
+    }
+    Ok(())
 }
 
 #[test]
@@ -53,17 +84,20 @@ fn every_method_answers_the_roles_that_may_call_it_and_nobody_else() -> Result<(
                     let ended = call(&channel, &format!("/twinrail.v1.{service}/{method}")).await?;
                     let refusal =
                         Some(ended.code()).filter(|it| [Code::Unauthenticated, Code::PermissionDenied].contains(it));
-                    let expected = match *caller {
-                        _ if *method == "RedeemLoginToken" => Some(Code::Unauthenticated),
-                        "nobody" => Some(Code::Unauthenticated),
-                        role if role != "server" && may(role, service, method) => None,
-                        _ => Some(Code::PermissionDenied),
-                    };
-                    ensure!(refusal == expected, "{method} by {caller}: {ended}");
+                    ensure!(refusal == expected_refusal(caller, service, method), "{method} by {caller}: {ended}");
                 }
             }
             Ok(())
-        })
+        })?;
+        for (caller, credentials) in &callers {
+            let options = credentials.as_deref().map(json::certificate_options).unwrap_or_default();
+            check_json(lab, &follower, caller, &format!("--http1.1 {options}"), &methods)?;
+        }
+        for role in ROLES {
+            let token = lab.cli(&follower)?.run(&format!("user token create {role} test"))?;
+            check_json(lab, &follower, role, &format!("--http2 {}", json::token_options(&token)), &methods)?;
+        }
+        Ok(())
     })
 }
 
@@ -101,7 +135,7 @@ fn a_revocation_holds_at_once_on_open_streams_too_and_the_audit_trail_has_the_na
         let of_anna = entries.filter(|it| it["actor"].as_str().is_some_and(|it| it.starts_with("user anna")));
         let of_anna: String = of_anna.map(ToString::to_string).collect();
         ensure!(of_anna.contains("lans/lan-1") && of_anna.contains("ListLans"), "{audit:#}");
-        Ok(())
+        json::a_token_works_until_it_is_deleted_or_expires(lab, &root)
     })
 }
 
@@ -114,8 +148,11 @@ fn a_director_without_a_majority_makes_a_directors_token_for_root_alone() -> Res
         let create = format!("token create --director d2 --timeout 4s --credentials {}", anna.display());
         let remote = lab.cli("s1")?.with_endpoint(&lab.endpoint("d1")?);
         remote.run(&create)?;
+        let probe = |lab: &Lab| json::statuses(lab, "d1", "", &["/healthz", "/readyz", "/openapi.json", "/"]);
+        wait_until(ENDS_WITHIN, "a ready director", || Ok(probe(lab)? == [200, 200, 200, 404]))?;
         ["d2", "d3"].into_iter().try_for_each(|it| lab.kill(it))?;
         ensure!(remote.run(&create).is_err(), "a user has got a token");
+        wait_until(ENDS_WITHIN, "a director that is not ready", || Ok(probe(lab)? == [200, 503, 200, 404]))?;
         lab.cli("d1")?.run("token create --director d2").map(drop)
     })
 }

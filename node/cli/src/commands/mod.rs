@@ -2,6 +2,7 @@
 
 mod access_list;
 mod adapter;
+mod api_token;
 mod application;
 mod cluster;
 mod description;

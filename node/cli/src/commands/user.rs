@@ -8,6 +8,7 @@ use twinrail_proto::domain::ResourceKind;
 use twinrail_proto::grpc::v1;
 use twinrail_security::{Credentials, PrivateKey, SecurityError, files, now};
 
+use super::api_token::ApiTokenCommand;
 use super::stamp_facts;
 use super::verbs::{Change, Content, ResourceCommands, Verb};
 use crate::credentials::usual_folder;
@@ -34,6 +35,9 @@ pub enum UserCommand {
     ///
     /// Other client commands renew it automatically when renewal is due.
     Renew,
+    /// Manage API tokens, with which programs act as a user.
+    #[command(subcommand)]
+    Token(ApiTokenCommand),
 }
 
 impl ResourceCommands for v1::User {
@@ -96,6 +100,7 @@ impl UserCommand {
                     .ok_or(Failure::Usage("cannot find your home directory; pass --dir".to_owned()))?;
                 certify(session, &name, &folder).await
             }
+            Self::Token(command) => command.run(session).await,
             Self::Renew => {
                 let missing = || {
                     Failure::Usage(

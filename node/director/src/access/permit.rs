@@ -4,13 +4,16 @@
 use serde::{Deserialize, Serialize};
 use twinrail_proto::domain::{KeyId, Name, Role, User};
 use twinrail_raft_store::state::State;
-use twinrail_security::Fingerprint;
+use twinrail_security::{Fingerprint, now};
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Permit {
     /// As the certificate says.
     pub user: Name,
     pub key: KeyId,
+    /// `key` is the hash of an API token.
+    #[serde(default)]
+    pub is_token: bool,
     /// One of them is enough.
     pub roles: Vec<Role>,
     /// The CA that signed the caller's session token. Only the director that received the call checks it.
@@ -26,6 +29,8 @@ pub enum Denial {
     Role { user: Name, needs: Vec<Role> },
     #[error("the session was revoked, because the cluster's CA was replaced: log in again")]
     RetiredCa,
+    #[error("the API token is unknown, was deleted, or has expired")]
+    InvalidToken,
 }
 
 fn words(roles: &[Role]) -> String {
@@ -34,7 +39,12 @@ fn words(roles: &[Role]) -> String {
 
 impl Permit {
     pub fn check<'a>(&self, state: &'a State) -> Result<&'a User, Denial> {
-        let user = state.user_with(self.key, &self.user).ok_or_else(|| Denial::Revoked(self.user.clone()))?;
+        let user = if self.is_token {
+            let valid = state.api_token(self.key).filter(|(_, (_, token))| now() < token.expires / 1_000);
+            valid.map(|(user, _)| user).ok_or(Denial::InvalidToken)?
+        } else {
+            state.user_with(self.key, &self.user).ok_or_else(|| Denial::Revoked(self.user.clone()))?
+        };
         match self.roles.iter().any(|it| user.roles.contains(it)) {
             true => Ok(user),
             false => Err(Denial::Role { user: user.name.clone(), needs: self.roles.clone() }),

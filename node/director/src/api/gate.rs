@@ -8,8 +8,8 @@ use axum::response::Response;
 use tokio::time::Instant;
 use tonic::Status;
 use twinrail_common::config::Mode;
-use twinrail_proto::domain::Role;
-use twinrail_security::{Authority, Kind, SessionToken, now};
+use twinrail_proto::domain::{KeyId, Role};
+use twinrail_security::{Authority, Kind, SessionToken, api_token, now};
 
 use super::permissions::{Need, need};
 use super::status;
@@ -18,8 +18,8 @@ use crate::{Caller, Certified, Cluster, Permit, Proof, Refusal};
 /// A refused user may have been created or changed a moment ago, at another director.
 const CATCHES_UP_WITHIN: Duration = Duration::from_secs(1);
 
-const WHO: &str =
-    "authentication required: connect over TLS with a user certificate, or as root on the director's unix socket";
+const WHO: &str = "authentication required: connect over TLS with a user certificate or an API token, or as root on the \
+     director's unix socket";
 
 /// What the gate has found out. Handlers find it in the request's extensions.
 #[derive(Clone, Debug, Default)]
@@ -35,9 +35,11 @@ pub struct Admitted {
 pub async fn gate(State(cluster): State<Cluster>, mut request: Request, next: Next) -> Response {
     let (caller, path) = (Caller::of(request.extensions()), request.uri().path().to_owned());
     let authorization = request.headers().get(http::header::AUTHORIZATION).and_then(|it| it.to_str().ok());
-    let admitted = match authorization.and_then(SessionToken::in_header).map(str::to_owned) {
-        Some(token) => admit_session(&cluster, &caller, &token, &path).await,
-        None => admit(&cluster, &caller, &path).await,
+    let session = authorization.and_then(SessionToken::in_header).map(str::to_owned);
+    let admitted = match (session, authorization.and_then(api_token::in_header).map(api_token::hash)) {
+        (Some(token), _) => admit_session(&cluster, &caller, &token, &path).await,
+        (None, Some(hash)) => admit_token(&cluster, &caller, hash, &path).await,
+        (None, None) => admit(&cluster, &caller, &path).await,
     };
     match admitted {
         Ok(admitted) => {
@@ -98,12 +100,49 @@ async fn admit_session(cluster: &Cluster, caller: &Caller, token: &str, path: &s
         Need::Nothing => &Role::ALL,
         Need::UserKey => return Err(status::denied("this call requires a user certificate".to_owned())),
     };
-    let permit = Permit { user: principal.name.clone(), key, roles: roles.to_vec(), session_ca: Some(signer) };
+    let permit =
+        Permit { user: principal.name.clone(), key, roles: roles.to_vec(), is_token: false, session_ca: Some(signer) };
     let admitted = check(cluster, permit).await;
     if admitted.is_err() {
         cluster.note_refusal(format!("user {}", principal.name), method(path)).await;
     }
     Ok(Admitted { is_session: true, ..admitted? })
+}
+
+/// Like a session token, an API token overrides what the connection proves.
+async fn admit_token(cluster: &Cluster, caller: &Caller, hash: KeyId, path: &str) -> Result<Admitted, Status> {
+    let refuse = |problem: &str| {
+        cluster.security().count(Refusal::Unauthenticated);
+        status::unauthenticated(problem.to_owned())
+    };
+    if matches!(caller.proof, Proof::Nothing) {
+        return Err(refuse("an API token needs https; this one was sent unencrypted, so replace it"));
+    }
+    let find = || {
+        let state = cluster.local_state();
+        state.api_token(hash).map(|(user, (name, token))| (user.name.clone(), name.clone(), token.expires))
+    };
+    if find().is_none() {
+        catch_up(cluster).await;
+    }
+    let (user, token, expires) = find().ok_or_else(|| refuse("the API token is unknown, or was deleted"))?;
+    if now() >= expires / 1_000 {
+        return Err(refuse(&format!("API token '{token}' of user '{user}' has expired")));
+    }
+    let name = format!("user {user} (token {token})");
+    let permit = |roles: &[Role]| Permit { user, key: hash, roles: roles.to_vec(), is_token: true, session_ca: None };
+    let admitted = match need(path).ok_or_else(|| unimplemented(path))? {
+        Need::Role(roles) => check(cluster, permit(roles)).await,
+        Need::Nothing => check(cluster, permit(&Role::ALL)).await,
+        // These would let a stolen token outlast its revocation.
+        Need::Proved(_) | Need::UserKey => {
+            Err(status::denied("an API token cannot create credentials; use a user certificate".to_owned()))
+        }
+    };
+    if admitted.is_err() {
+        cluster.note_refusal(name.clone(), method(path)).await;
+    }
+    Ok(Admitted { name: Some(name), ..admitted? })
 }
 
 async fn admit_certified(cluster: &Cluster, caller: &Certified, need: Need, path: &str) -> Result<Admitted, Status> {
@@ -126,7 +165,8 @@ async fn admit_certified(cluster: &Cluster, caller: &Certified, need: Need, path
             )));
         }
         (Kind::User, _) => {
-            let permit = Permit { user: principal.name.clone(), key, roles: roles.to_vec(), session_ca: None };
+            let permit =
+                Permit { user: principal.name.clone(), key, roles: roles.to_vec(), is_token: false, session_ca: None };
             match check(cluster, permit).await {
                 Ok(admitted) => {
                     cluster.confirm_certificate(&caller.certificate).await;
@@ -142,8 +182,12 @@ async fn admit_certified(cluster: &Cluster, caller: &Certified, need: Need, path
 
 async fn check(cluster: &Cluster, permit: Permit) -> Result<Admitted, Status> {
     if cluster.permits(&permit).is_err() {
-        _ = cluster.read(false, Instant::now() + CATCHES_UP_WITHIN).await.map(drop);
+        catch_up(cluster).await;
     }
     let user = cluster.permits(&permit).map_err(status::of_call)?;
     Ok(Admitted { name: Some(format!("user {user}")), permit: Some(permit), is_session: false })
+}
+
+async fn catch_up(cluster: &Cluster) {
+    _ = cluster.read(false, Instant::now() + CATCHES_UP_WITHIN).await.map(drop);
 }

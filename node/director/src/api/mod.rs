@@ -1,7 +1,8 @@
 //! The public API: gRPC services of package `twinrail.v1`, reflection, and `grpc.health.v1`.
 //!
 //! ```text
-//!   request ──▶ gate           who may call, by the table in `permissions`
+//!   request ──▶ json           JSON over HTTP becomes gRPC
+//!               gate           who may call, by the table in `permissions`
 //!                  │
 //!                  ▼
 //!               service/*      one file a service: names the fields of its messages, nothing more
@@ -42,6 +43,7 @@ mod gate;
 mod grace;
 mod host_names;
 mod input;
+mod json;
 mod logs;
 mod machine;
 mod overview;
@@ -57,6 +59,9 @@ mod update;
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 
+use axum::middleware::from_fn;
+use axum::routing::get;
+use http::StatusCode;
 use tonic::service::Routes;
 use tonic_health::server::{HealthReporter, health_reporter};
 use twinrail_proto::grpc::{FILE_DESCRIPTOR_SET, v1};
@@ -80,7 +85,7 @@ struct Api {
 pub fn router(cluster: Cluster) -> (Routes, HealthReporter) {
     let (api, gate) = (
         Api { cluster: cluster.clone(), last_change: Arc::default(), turns: Arc::default() },
-        axum::middleware::from_fn_with_state(cluster, gate::gate),
+        axum::middleware::from_fn_with_state(cluster.clone(), gate::gate),
     );
     let (reporter, health) = health_reporter();
     let mut routes = Routes::builder();
@@ -106,7 +111,24 @@ pub fn router(cluster: Cluster) -> (Routes, HealthReporter) {
         .add_service(v1::event_service_server::EventServiceServer::new(api))
         .add_service(health);
     add_reflection(&mut routes);
-    (routes.routes().into_axum_router().layer(gate).into(), reporter)
+    let methods = routes.routes().into_axum_router();
+    // The layers do not apply to the routes that follow them, which need no credentials.
+    let router = methods
+        .layer(from_fn(json::transcode))
+        .layer(gate)
+        .layer(from_fn(json::accept))
+        .route("/openapi.json", get(json::openapi))
+        .route("/healthz", get("ok\n"))
+        .route("/readyz", get(move || std::future::ready(readiness(&cluster))));
+    (router.into(), reporter)
+}
+
+fn readiness(cluster: &Cluster) -> (StatusCode, &'static str) {
+    let core = cluster.core();
+    match core.leader().is_some() && core.control.lease_left().is_some() {
+        true => (StatusCode::OK, "ok\n"),
+        false => (StatusCode::SERVICE_UNAVAILABLE, "this director has no quorum\n"),
+    }
 }
 
 /// Both versions of the protocol: grpcurl asks for v1 first, older tools know only v1alpha.

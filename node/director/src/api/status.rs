@@ -73,6 +73,10 @@ pub fn no_spare(profile: &str, problem: String) -> Status {
     status(Code::FailedPrecondition, problem, details)
 }
 
+pub fn invalid_json(error: serde_json::Error) -> Status {
+    status(Code::InvalidArgument, format!("the request's JSON is invalid: {error}"), info("INVALID_VALUE", None))
+}
+
 pub fn unauthenticated(problem: String) -> Status {
     status(Code::Unauthenticated, problem, info("UNAUTHENTICATED", None))
 }

@@ -174,6 +174,7 @@ fn can_disrupt(operation: &Operation) -> bool {
         Finalize { .. } | SetTiming { .. } | TransferLeadership { .. } | Rename { .. } | RenameAdapter { .. } => false,
         SetEvacuated { .. } => false,
         UpdatePool { .. } | UpdateQosPolicy { .. } | UpdateQosRates { .. } | EnforceQosPolicies => false,
+        CreateApiToken { .. } | DeleteApiToken { .. } => false,
         UpdateUser { .. } | SetUserKey { .. } | JoinServer { .. } | NoteToken { .. } | NoteRefusal { .. } => false,
         RecordProblems(_) | AcknowledgeProblem { .. } | ChangeTask(_) | ChangeCa(_) => false,
         // Directors propose these themselves, or derive them from an operation that was checked.

@@ -61,6 +61,7 @@ fn template(reason: Reason) -> Option<&'static str> {
         ServiceFailed | CheckFailed => {
             "Read `twinrail profile logs NAME`. If the service does not recover, fix it and run `twinrail profile start NAME`."
         }
+        TokenExpires => "Give its program a new token, then run `twinrail user token delete NAME TOKEN`.",
         ApplicationRecovered => "Find the cause with `twinrail profile logs NAME`.",
         FileSystemFull | FileSystemNearlyFull => "Delete files, or grow the LUN and its file system.",
         CheckUnusable => "Repair the application's `check` in the server's configuration, or install its program.",

@@ -25,6 +25,7 @@ mod spread;
 pub mod tasks;
 #[cfg(test)]
 pub mod tests;
+mod tokens;
 mod unobserved;
 
 use twinrail_proto::domain::Severity;
@@ -51,6 +52,7 @@ pub fn detect(state: &State, observed: &Observed) -> Findings {
     profiles::check(state, observed, &mut findings);
     graces::check_releases(state, observed, &mut findings);
     dependencies::check(state, observed, &mut findings);
+    tokens::check(state, observed.now, &mut findings);
     restrictions::check(state, observed, &mut findings);
     planned::soften(state, observed, &mut findings);
     findings.unobserved = unobserved::Unobserved::find(state, observed);

@@ -163,6 +163,8 @@ pub fn restore(
         if let Some(keys) = &security.keys {
             keys.authorities().write(&config.security_dir()).map_err(KeysError::from)?;
         }
+        let tokens = backup.api_tokens(unix_millis());
+        fields["apiTokens"] = tokens.clone().into();
         let restored = backup.restore(&config.data_dir, &identity, unix_millis()).map_err(unusable)?;
         let resting: Vec<String> =
             restored.resting.iter().map(|(pool, count)| format!("{count} in pool {pool}")).collect();
@@ -171,15 +173,23 @@ pub fn restore(
         let text = format!(
             "restored director {} at revision {} as the only voter. {NEXT} with an empty data_dir; they join \
              automatically. Changes made after the backup are lost. MACs and WWNs that may have been assigned since \
-             are quarantined for a day: {}. If more than that were assigned, the rest may be assigned twice.{}{}",
+             are quarantined for a day: {}. If more than that were assigned, the rest may be assigned twice.{}{}{}",
             config.name,
             restored.revision.0,
             if resting.is_empty() { "there are no pools".to_owned() } else { resting.join(", ") },
             ca_note.unwrap_or_default(),
+            token_note(&tokens),
             notes(&config, &known.all)
         );
         Ok(Report::new(text, fields))
     })
+}
+
+fn token_note(tokens: &[String]) -> String {
+    if tokens.is_empty() {
+        return String::new();
+    }
+    format!(" These API tokens are valid, even if they were deleted after the backup: {}.", tokens.join(", "))
 }
 
 /// The new cluster may not know what the others are serving, so it cannot wait for their graces.

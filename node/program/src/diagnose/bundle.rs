@@ -129,7 +129,7 @@ fn metrics(address: SocketAddr) -> io::Result<String> {
 fn redact(text: &str) -> String {
     let ends_word = |it: char| it.is_whitespace() || it == '"' || it == '\\';
     let is_secret = |word: &str| {
-        ["twr1.", "twrs1.", "#login="].iter().any(|it| word.contains(it))
+        ["twr1.", "twrs1.", "twra1.", "#login="].iter().any(|it| word.contains(it))
             || word.contains("://") && word.contains(['@', '?'])
     };
     let words = text.split_inclusive(ends_word).map(|it| it.split_at(it.trim_end_matches(ends_word).len()));

@@ -129,8 +129,9 @@ impl Described for Application {
 
 impl Described for User {
     fn fields(&self) -> Vec<Field> {
-        let User { name: _, roles, key } = self;
-        roles.iter().map(|it| field(format!("roles[{it}]"), "yes")).chain(optional("key", key)).collect()
+        let User { name: _, roles, key, tokens } = self;
+        let tokens = tokens.keys().map(|name| field(format!("tokens[{name}]"), "yes"));
+        roles.iter().map(|it| field(format!("roles[{it}]"), "yes")).chain(optional("key", key)).chain(tokens).collect()
     }
 }
 

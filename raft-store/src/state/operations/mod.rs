@@ -102,6 +102,8 @@ fn run_on_machines(draft: &mut Draft<'_>, operation: &Operation) -> Result<(), R
         JoinServer { name, key, token } => servers::join(draft, name, *key, *token),
         CreateUser(user) => users::create(draft, user),
         UpdateUser { user, if_match } => users::update(draft, user, *if_match),
+        CreateApiToken { user, name, token } => users::create_token(draft, user, name, *token),
+        DeleteApiToken { user, name } => users::delete_token(draft, user, name),
         SetUserKey { user, key } => users::set_key(draft, user, *key),
         Finalize { .. } | NoteToken { .. } | NoteRefusal { .. } => Ok(()),
         // `State::commit` applies these operations, because problems and tasks are not resources.

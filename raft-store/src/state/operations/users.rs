@@ -1,13 +1,15 @@
-//! Users. A key belongs to at most one user.
+//! Users. A key or an API token belongs to at most one user.
 
-use twinrail_proto::domain::{KeyId, Name, Revision, User};
+use twinrail_proto::domain::{ApiToken, KeyId, Name, Revision, User};
 
 use super::checks::invalid;
 use crate::state::Rejection;
 use crate::state::draft::Draft;
 
+const MAX_TOKENS: usize = 8;
+
 pub(super) fn create(draft: &mut Draft<'_>, user: &User) -> Result<(), Rejection> {
-    draft.create(User { key: None, ..user.clone() })
+    draft.create(User { key: None, tokens: Default::default(), ..user.clone() })
 }
 
 pub(super) fn update(draft: &mut Draft<'_>, user: &User, if_match: Option<Revision>) -> Result<(), Rejection> {
@@ -25,4 +27,24 @@ pub(super) fn set_key(draft: &mut Draft<'_>, name: &Name, key: KeyId) -> Result<
     }
     draft.edit::<User>(name)?.key = Some(key);
     Ok(())
+}
+
+pub(super) fn create_token(draft: &mut Draft<'_>, user: &Name, name: &Name, token: ApiToken) -> Result<(), Rejection> {
+    if draft.all::<User>().any(|other| other.token_with(token.hash).is_some()) {
+        return Err(invalid("hash", "this token is already registered; generate a new one".to_owned()));
+    }
+    let tokens = &mut draft.edit::<User>(user)?.tokens;
+    if tokens.contains_key(name) {
+        return Err(invalid("token_id", format!("user '{user}' already has a token '{name}'")));
+    }
+    if tokens.len() >= MAX_TOKENS {
+        return Err(invalid("token_id", format!("user '{user}' already has {MAX_TOKENS} tokens; delete one first")));
+    }
+    tokens.insert(name.clone(), token);
+    Ok(())
+}
+
+pub(super) fn delete_token(draft: &mut Draft<'_>, user: &Name, name: &Name) -> Result<(), Rejection> {
+    let removed = draft.edit::<User>(user)?.tokens.remove(name);
+    removed.map(drop).ok_or_else(|| invalid("token_id", format!("user '{user}' has no token '{name}'")))
 }

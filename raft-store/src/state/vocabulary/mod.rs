@@ -60,6 +60,9 @@ impl Operation {
             JoinServer { name: _, key: _, token: _ } => Vocabulary::ACCESS,
 
             CreateUser(user) | UpdateUser { user, if_match: _ } => user.level(),
+            CreateApiToken { user: _, name: _, token: _ } | DeleteApiToken { user: _, name: _ } => {
+                Vocabulary::RELEASE_0_5
+            }
             SetUserKey { user: _, key: _ } | NoteRefusal { method: _ } => Vocabulary::ACCESS,
             NoteToken { machine } => Vocabulary::ACCESS.max(machine.level()),
 

@@ -75,7 +75,13 @@ levels! {
             RELEASE_0_3.when(!labels.is_empty() || rail_mbps.is_some()),
         ])
     }
-    User { Self { name: _, roles, key: _ } => Vocabulary::ACCESS.max(highest(roles.iter().map(Role::level))) }
+    User {
+        Self { name: _, roles, key: _, tokens } => highest([
+            Vocabulary::ACCESS,
+            highest(roles.iter().map(Role::level)),
+            Vocabulary::RELEASE_0_5.when(!tokens.is_empty()),
+        ])
+    }
     CaChange {
         Self::Begin { fingerprint: _, force: _ } | Self::Cancel => RELEASE_0_4,
         Self::Report { fingerprint: _, completed: _ } | Self::Advance { fingerprint: _, step: _ } => RELEASE_0_4,

@@ -1,6 +1,7 @@
 //! The services, one file each. Those with only the standard methods share a file.
 
 mod adapter;
+mod api_token;
 mod cluster;
 mod director;
 mod event;

@@ -124,7 +124,7 @@ impl Api {
             let operation = Operation::SetUserKey { user: user.clone(), key };
             self.change(&head.clone().change(String::new(), validate_only), Intent::Apply(operation)).await?;
         }
-        Ok(Permit { user, key, roles: Role::ALL.to_vec(), session_ca: None })
+        Ok(Permit { user, key, roles: Role::ALL.to_vec(), is_token: false, session_ca: None })
     }
 
     fn token(

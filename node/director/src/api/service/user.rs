@@ -7,6 +7,7 @@ use twinrail_proto::grpc::v1;
 use twinrail_raft_store::state::Operation;
 use twinrail_security::{Certificate, Kind, PublicKey};
 
+use super::api_token;
 use super::standard::standard_service;
 use crate::api::call::{Head, Reply};
 use crate::api::page::Page;
@@ -41,6 +42,14 @@ standard_service! {
             }
             let certificate = Some(certificate).filter(|_| !validate_only);
             Ok(Response::new(v1::IssueCertificateResponse { certificate, outcome: Some(head.outcome(applied)) }))
+        }
+
+        async fn create_api_token(&self, request: Request<v1::CreateApiTokenRequest>) -> Reply<v1::CreateApiTokenResponse> {
+            api_token::create(self, request).await
+        }
+
+        async fn delete_api_token(&self, request: Request<v1::DeleteApiTokenRequest>) -> Reply<v1::DeleteApiTokenResponse> {
+            api_token::delete(self, request).await
         }
 
         async fn get_caller(&self, request: Request<v1::GetCallerRequest>) -> Reply<v1::Caller> {
