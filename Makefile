@@ -66,7 +66,7 @@ test-all:
 	@chaos-tests/scripts/test quick lint rest
 
 test-long: deps
-	@$(DEPS) deb containers postgresql pacemaker diskless
+	@$(DEPS) deb containers ansible postgresql pacemaker diskless
 	@STEPS='$(STEPS)' chaos-tests/scripts/test-long
 
 test-share: deps

@@ -33,8 +33,10 @@ pub(super) fn write_script(run_dir: &Path) -> Result<()> {
 /// The settings of a server with this data directory.
 pub(super) fn settings(data: &Path) -> toml::Table {
     let (mounts, script) = (data.join("mnt").display().to_string(), data.with_file_name(SCRIPT).display().to_string());
+    let drop_ins = data.join("applications.d").display().to_string();
     toml::toml! {
         mount_dir = mounts
+        application_dir = drop_ins
         [[applications]]
         name = "web"
         script = script

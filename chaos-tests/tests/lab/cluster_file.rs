@@ -4,7 +4,6 @@ use anyhow::{Context, Result, ensure};
 use twinrail_lab::{Cli, Lab, Layout, remnants};
 
 use crate::harness::in_lab;
-use crate::recovery::WITHIN;
 
 /// Identities are drawn one after the other, and these lives leave gaps and a disorder in them: a template that is extended draws for all
 /// its profiles at once.
@@ -39,6 +38,7 @@ fn a_cluster_founded_anew_gets_all_that_was_exported() -> Result<()> {
         let (exported, profiles) = (cli.run("export")?, identities(&cli)?);
         unchanged(lab, &cli, &exported)?;
         a_lost_profile_is_back_with_its_identities(lab, &cli, &exported)?;
+        commands_can_be_repeated(&cli)?;
         Ok((exported, profiles))
     })?;
     println!("{exported}");
@@ -62,38 +62,23 @@ fn a_cluster_founded_anew_gets_all_that_was_exported() -> Result<()> {
     })
 }
 
-#[test]
-fn a_file_deploys_a_profile_once_and_does_not_undo_its_takeover() -> Result<()> {
-    let file = r#"
-        lan.prod.port = "lan0"
-        server.s2 = { spare = true, labels = { rack = "b" } }
-        [profile.web]
-        vnic.eth0 = { lan = "prod", mac = "02:00:5e:00:00:07" }
-        on_server_loss = "spare"
-        deploy_to = "s1"
-    "#;
-    in_lab(Layout::one_director(2).short_timeouts(), |lab| {
-        let cli = lab.start_cluster()?;
-        for (text, options, expected) in [
-            (file, "--dry-run --exit-code", "differed from the file"),
-            (&file.replace("s1", "s7"), "", "no server 's7'"),
-            ("[lan]", "--prune", "the file is empty"),
-        ] {
-            is_refused(apply(lab, &cli, text, options), expected)?;
-        }
-        cli.must_fail("profile move web --to s2 -o json", r#""reason":"RESOURCE_NOT_FOUND""#)?;
-        apply(lab, &cli, file, "--wait")?;
-        is_refused(apply(lab, &cli, "[lan.other]", "--prune"), "profile web is deployed")?;
-        cli.wait_until("cluster show", WITHIN, |cluster| cluster.to_string().contains(r#""serverLossesCovered":1"#))?;
-        lab.power_cut("s1")?;
-        cli.wait_until("profile show web", WITHIN, |profile| profile["binding"]["server"] == "servers/s2")?;
-        apply(lab, &cli, file, "--prune --exit-code").map(drop)
-    })
-}
-
-fn is_refused(result: Result<String>, expected: &str) -> Result<()> {
-    let error = result.err().with_context(|| format!("expected the error {expected:?}"))?;
-    ensure!(format!("{error:#}").contains(expected), "{error:#}");
+/// Each kind of resource is created again, and deleted when it is missing.
+fn commands_can_be_repeated(cli: &Cli) -> Result<()> {
+    let others = ["server create s9", "user create anna --role viewer", "access-list create open"];
+    cli.run_all(others)?;
+    let before = cli.last_change_of_people()?;
+    let creations = LIFE.iter().copied().filter(|line| line.contains(" create ")).chain(others);
+    let nouns = ["lan", "san", "pool", "qos", "access-list", "template", "profile", "server", "user"];
+    let deletions = nouns.map(|noun| format!("{noun} delete missing"));
+    let rest = ["vnic delete web-1/eth1", "vhba delete missing/hba0", "director remove d9", "profile undeploy web-1"];
+    for line in creations.chain(deletions.iter().map(String::as_str)).chain(rest) {
+        ensure!(cli.run(line).is_err(), "`{line}` succeeds without the option");
+        ensure!(cli.json(&format!("{line} --if-needed"))?["unchanged"] == true, "{line}");
+    }
+    cli.must_fail("profile create new --template missing --if-needed", "no template")?;
+    cli.must_fail("profile create new --vnic eth0,lan=prod,mac=02:00:5e:00:00:07 --if-needed", "02:00:5e:00:00:07")?;
+    cli.must_fail("profile deploy missing --server s9 --if-needed", "no profile")?;
+    ensure!(cli.last_change_of_people()? == before, "a repeated command changed something");
     Ok(())
 }
 
@@ -130,7 +115,7 @@ fn a_file_that_is_wrong_changes_nothing_or_goes_on_when_it_is_right() -> Result<
     })
 }
 
-fn apply(lab: &Lab, cli: &Cli, text: &str, options: &str) -> Result<String> {
+pub fn apply(lab: &Lab, cli: &Cli, text: &str, options: &str) -> Result<String> {
     let file = lab.run_dir().join("cluster.toml");
     std::fs::write(&file, text).context("could not write the file")?;
     cli.run(&format!("apply -f {} {options}", file.display()))

@@ -25,6 +25,8 @@ pub enum Failure {
     Stopped(String),
     /// The cluster did not match the file, and the user asked for an exit status that says so.
     Differed,
+    /// With `--if-needed`, the result already exists. This ends the command successfully.
+    AlreadyDone(String),
 }
 
 impl From<Status> for Failure {
@@ -40,8 +42,24 @@ impl From<Status> for Failure {
 const ALIKE: f64 = 0.8;
 
 impl Failure {
+    /// For `--if-needed`: recognises the refusal which shows that the result of an API method already exists.
+    pub fn unless_done(self, method: &str) -> Self {
+        let verb = method.split('_').next().unwrap_or_default();
+        match (&self, verb, self.reason().as_str()) {
+            (Self::Refused(status), "create", "RESOURCE_EXISTS" | "ADAPTER_EXISTS")
+            | (Self::Refused(status), "delete", "RESOURCE_NOT_FOUND" | "ADAPTER_NOT_FOUND")
+            | (Self::Refused(status), "deploy", "PROFILE_ALREADY_BOUND")
+            | (Self::Refused(status), "undeploy", "PROFILE_NOT_BOUND") => {
+                // What follows a semicolon is advice for the failure.
+                Self::AlreadyDone(status.message().split(';').next().unwrap_or_default().to_owned())
+            }
+            _ => self,
+        }
+    }
+
     pub fn exit_code(&self) -> ExitCode {
         ExitCode::from(match self {
+            Self::AlreadyDone(_) => 0,
             Self::Usage(_) => 2,
             Self::Unreachable(_) | Self::Refused(_) | Self::Stopped(_) | Self::Declined => 1,
             Self::NotInForce(_) => 3,
@@ -61,6 +79,7 @@ impl Failure {
             Self::Declined | Self::Stopped(_) => "NOT_COMPLETED",
             Self::NotInForce(_) => "NOT_IN_EFFECT",
             Self::Differed => "DIFFERED",
+            Self::AlreadyDone(_) => "UNCHANGED",
         };
         own.to_owned()
     }
@@ -71,6 +90,7 @@ impl Failure {
         match self {
             Self::Usage(problem) | Self::NotInForce(problem) | Self::Stopped(problem) => format!("error: {problem}"),
             Self::Differed => "the cluster differed from the file".to_owned(),
+            Self::AlreadyDone(result) => format!("unchanged: {result}"),
             Self::Declined => "nothing was changed".to_owned(),
             Self::Unreachable(none) => unreachable(none, again),
             Self::Refused(status) => {
@@ -151,7 +171,7 @@ pub fn closest(wanted: &str, names: &[String]) -> Option<String> {
 }
 
 /// The names of all resources of the same collection.
-async fn names_beside(session: &Session, resource: &str) -> Result<Vec<String>, Status> {
+pub async fn names_beside(session: &Session, resource: &str) -> Result<Vec<String>, Status> {
     macro_rules! names {
         ($client:ident.$method:ident($Request:ident { $($more:ident),* }), $field:ident) => {{
             let items = list_all!(session, $client.$method($Request { stale_ok: true $(, $more)* }), $field);

@@ -24,6 +24,7 @@
 mod bandwidth;
 mod cluster_file;
 mod commands;
+mod completion;
 mod confirm;
 mod connect;
 mod credentials;
@@ -31,6 +32,7 @@ mod endpoints;
 mod failure;
 mod help;
 mod ip;
+mod negations;
 mod options;
 mod output;
 mod session;
@@ -45,10 +47,12 @@ use futures::future::LocalBoxFuture;
 use twinrail_proto::grpc::v1;
 
 pub use commands::{ClusterCommand, DirectorCommand, QosCommand, ServerCommand};
+pub use completion::complete_if_requested;
 pub use confirm::ask_to_continue;
 pub use help::with_examples;
+pub use negations::with_negations;
 pub use options::{CaFile, Format, Options, Precondition};
-pub use output::{render, say, table};
+pub use output::{render, say, say_unchanged, table};
 pub use text::rough;
 
 use commands::{
@@ -144,6 +148,8 @@ pub enum Client {
     /// validated first and then applied one resource at a time. If a step fails, it is safe to apply the file again.
     Apply(cluster_file::Apply),
     /// Print a shell completion script.
+    ///
+    /// It also completes the names of resources, from TWINRAIL_ENDPOINT or the local director.
     Completion {
         /// Shell to generate the script for.
         shell: clap_complete::Shell,
@@ -158,14 +164,15 @@ pub enum Request {
     Server(ServerCommand),
 }
 
-/// Runs a client command and prints its result or error. `program` is the full command tree, for shell completion.
-pub fn run(options: Options, request: Request, program: clap::Command) -> LocalBoxFuture<'static, ExitCode> {
-    Box::pin(answer(options, request, program))
+/// Runs a client command and prints its result or error.
+pub fn run(options: Options, request: Request) -> LocalBoxFuture<'static, ExitCode> {
+    Box::pin(answer(options, request))
 }
 
-async fn answer(options: Options, request: Request, program: clap::Command) -> ExitCode {
+async fn answer(options: Options, request: Request) -> ExitCode {
     if let Request::Client(Client::Completion { shell }) = &request {
-        return complete(*shell, program);
+        completion::print_script(*shell);
+        return ExitCode::SUCCESS;
     }
     let session = Session::new(options);
     commands::renew_if_due(&session).await;
@@ -175,6 +182,10 @@ async fn answer(options: Options, request: Request, program: clap::Command) -> E
     }
     match result {
         Ok(()) => ExitCode::SUCCESS,
+        Err(Failure::AlreadyDone(result)) => {
+            say_unchanged(session.format(), &result);
+            ExitCode::SUCCESS
+        }
         Err(failure) => {
             let text = failure.explain(&session).await;
             eprintln!("{text}");
@@ -216,12 +227,4 @@ async fn dispatch(session: &Session, request: Request) -> Result<(), Failure> {
         Request::Client(Client::Apply(command)) => command.run(session).await,
         Request::Client(Client::Completion { .. }) => unreachable!("completion is handled without a session"),
     }
-}
-
-fn complete(shell: clap_complete::Shell, mut program: clap::Command) -> ExitCode {
-    let name = program.get_name().to_owned();
-    let mut script = Vec::new();
-    clap_complete::generate(shell, &mut program, name, &mut script);
-    output::say(String::from_utf8_lossy(&script).trim_end());
-    ExitCode::SUCCESS
 }

@@ -38,6 +38,10 @@ pub struct Options {
     /// Show what would change, without changing anything.
     #[arg(long, global = true, hide_short_help = true)]
     pub(crate) dry_run: bool,
+    /// Succeed without a change if the result already exists: for `create`, `add`, `delete`, `remove`, `deploy`,
+    /// `undeploy`, `init` and `join`. Settings are not compared, and a deployed profile is not moved.
+    #[arg(long, global = true, hide_short_help = true)]
+    pub(crate) if_needed: bool,
     /// Skip the confirmation prompt for changes that disrupt running servers.
     #[arg(long, global = true, hide_short_help = true)]
     pub(crate) yes: bool,
@@ -56,6 +60,10 @@ pub struct Options {
 impl Options {
     pub fn dry_run(&self) -> bool {
         self.dry_run
+    }
+
+    pub fn if_needed(&self) -> bool {
+        self.if_needed
     }
 
     pub fn skips_confirmation(&self) -> bool {

@@ -55,6 +55,14 @@ pub fn say(text: impl Display) {
     }
 }
 
+/// Reports that `--if-needed` has found the result of the command.
+pub fn say_unchanged(format: Format, result: &str) {
+    match format {
+        Format::Table => say(format_args!("unchanged: {result}")),
+        Format::Json => print_json(&serde_json::json!({"unchanged": true, "message": result})),
+    }
+}
+
 pub fn print_json(value: &Value) {
     say(format_args!("{value:#}"));
 }

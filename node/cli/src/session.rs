@@ -267,9 +267,10 @@ macro_rules! list_all {
 
 /// Sends a change request. At a terminal it is previewed and confirmed first. Evaluates to `Result<Response, Failure>`.
 macro_rules! submit {
-    ($session:expr, $client:ident.$method:ident($request:expr)) => {
-        async {
-            let (session, request): (&$crate::session::Session, _) = ($session, $request);
+    ($session:expr, $client:ident.$method:ident($request:expr)) => {{
+        let session: &$crate::session::Session = $session;
+        let submitted = async {
+            let request = $request;
             if session.is_interactive() {
                 let mut preview = Clone::clone(&request);
                 preview.validate_only = true;
@@ -279,9 +280,12 @@ macro_rules! submit {
             let response = session.$client().$method(session.ask(request)).await?.into_inner();
             response.outcome.iter().for_each(|it| session.warn(it));
             Ok::<_, $crate::failure::Failure>(response)
-        }
-        .await
-    };
+        };
+        submitted.await.map_err(|failure| match session.options.if_needed {
+            true => failure.unless_done(stringify!($method)),
+            false => failure,
+        })
+    }};
 }
 
 /// Sends a write with the command's request ID and `--dry-run` setting, and evaluates to the response:

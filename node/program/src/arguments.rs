@@ -135,7 +135,7 @@ pub enum ServerVerb {
 }
 
 pub fn program() -> clap::Command {
-    cli::with_examples(Arguments::command())
+    cli::with_examples(cli::with_negations(Arguments::command()))
 }
 
 #[cfg(test)]
@@ -182,7 +182,7 @@ mod tests {
             let words = parts
                 .flat_map(|(part, is_quoted)| if is_quoted { vec![part] } else { part.split_whitespace().collect() });
             let words = words.take_while(|it| *it != ">");
-            if let Err(error) = Arguments::try_parse_from(words) {
+            if let Err(error) = program().try_get_matches_from(words) {
                 panic!("{example}\n{error}");
             }
         }

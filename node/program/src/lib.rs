@@ -36,6 +36,7 @@ pub fn run(version: &'static str) -> ExitCode {
     if cni::is_requested() {
         return cni::run();
     }
+    cli::complete_if_requested(program);
     let parsed = program().try_get_matches().and_then(|matches| Arguments::from_arg_matches(&matches));
     let Arguments { options, command } = parsed.unwrap_or_else(|error| with_reason(error).exit());
     match command {
@@ -45,10 +46,10 @@ pub fn run(version: &'static str) -> ExitCode {
         Command::Boot(step) => exit_code(run_boot_step(step)),
         Command::ManPages { directory } => exit_code(write_man_pages(&directory)),
         Command::Director(DirectorArguments { command: Some(DirectorVerb::Init(arguments)), .. }) => {
-            exit_code(get_keys(&options, join::init_director(arguments, options.skips_confirmation())))
+            exit_code(get_keys(&options, join::init_director(arguments, &options)))
         }
         Command::Director(DirectorArguments { command: Some(DirectorVerb::Join(arguments)), .. }) => {
-            exit_code(get_keys(&options, join::join_director(arguments, options.skips_confirmation())))
+            exit_code(get_keys(&options, join::join_director(arguments, &options)))
         }
         Command::Director(DirectorArguments { command: Some(DirectorVerb::CreateCa { config }), .. }) => {
             exit_code(get_keys(&options, join::create_ca(config)))
@@ -60,7 +61,7 @@ pub fn run(version: &'static str) -> ExitCode {
             exit_code(director::guard_ports(&directory).map_err(Into::into))
         }
         Command::Server(ServerArguments { command: Some(ServerVerb::Join(arguments)), .. }) => {
-            exit_code(get_keys(&options, join::join_server(arguments)))
+            exit_code(get_keys(&options, join::join_server(arguments, options.if_needed())))
         }
         Command::Director(DirectorArguments { command: Some(DirectorVerb::Client(command)), .. }) => {
             run_client(options, cli::Request::Director(command))
@@ -149,7 +150,7 @@ fn exit_code(done: anyhow::Result<()>) -> ExitCode {
 fn run_client(options: cli::Options, request: cli::Request) -> ExitCode {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     match runtime {
-        Ok(runtime) => runtime.block_on(cli::run(options, request, program())),
+        Ok(runtime) => runtime.block_on(cli::run(options, request)),
         Err(error) => exit_code(Err(error.into())),
     }
 }
@@ -219,16 +220,17 @@ where
 
 fn get_keys(
     options: &cli::Options,
-    work: LocalBoxFuture<'static, Result<String, join::JoinError>>,
+    work: LocalBoxFuture<'static, Result<join::Done, join::JoinError>>,
 ) -> anyhow::Result<()> {
     anyhow::ensure!(
         !options.dry_run(),
         "this command does not support --dry-run: it writes keys, and a token works only once"
     );
     let done = tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(work)?;
-    match options.format() {
-        cli::Format::Table => println!("{done}"),
-        cli::Format::Json => println!("{:#}", serde_json::json!({ "done": done })),
+    match (done, options.format()) {
+        (join::Done::Unchanged(result), format) => cli::say_unchanged(format, &result),
+        (join::Done::Changed(done), cli::Format::Table) => println!("{done}"),
+        (join::Done::Changed(done), cli::Format::Json) => println!("{:#}", serde_json::json!({ "done": done })),
     }
     Ok(())
 }

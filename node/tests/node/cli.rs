@@ -96,14 +96,23 @@ fn who_gives_an_etag_where_there_is_none_is_told_why_not() {
 }
 
 #[test]
-fn completions_know_the_nouns() {
-    for shell in ["bash", "zsh", "fish"] {
-        let output = twinrail(&["completion", shell]);
-        assert!(output.status.success(), "{shell}: {}", text(&output.stderr));
-        let script = text(&output.stdout);
-        for noun in ["director", "server", "profile", "vnic", "failover"] {
-            assert!(script.contains(noun), "{shell}: {noun}");
-        }
+fn completion_knows_the_commands_and_ends_without_a_director() {
+    for shell in ["bash", "elvish", "fish", "powershell", "zsh"] {
+        assert!(text(&twinrail(&["completion", shell]).stdout).contains("TWINRAIL_COMPLETE"), "{shell}");
+    }
+    let script = r#"
+        PATH=$(dirname "$0"):$PATH
+        eval "$(twinrail completion bash)"
+        COMP_WORDS=(twinrail "$@") COMP_CWORD=$#
+        _clap_complete_twinrail twinrail "${!#}"
+        echo "${COMPREPLY[@]}"
+    "#;
+    let deaf = deaf_endpoint();
+    for (line, expected) in [("prof", "profile"), ("vnic update a/b --no-q", "--no-qos"), ("profile show w", "")] {
+        let mut bash = std::process::Command::new("bash");
+        bash.args(["-c", script, env!("CARGO_BIN_EXE_twinrail")]).args(line.split(' '));
+        let output = bash.env("TWINRAIL_ENDPOINT", &deaf).output().expect("bash runs");
+        assert_eq!((text(&output.stdout).trim(), text(&output.stderr).trim()), (expected, ""), "{line}");
     }
 }
 

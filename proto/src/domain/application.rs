@@ -5,7 +5,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use super::{LunNumber, MountOption, Name, PhaseTime, QuorumGrace, Recovery, UnixMillis};
+use super::{FileSystemType, LunNumber, MountOption, Name, PhaseTime, QuorumGrace, Recovery, UnixMillis};
 
 /// Labels of a server, or those that a profile requires of a spare.
 pub type Labels = BTreeMap<String, String>;
@@ -38,6 +38,9 @@ pub struct Mount {
     /// The service opens the disk itself.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub raw: bool,
+    /// A blank LUN gets this file system, unless the mount has used a volume before.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub format: Option<FileSystemType>,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -96,11 +99,19 @@ impl Application {
     }
 }
 
+impl Mount {
+    /// Whether a server can change from one to the other while the file system stays mounted.
+    pub fn is_mounted_like(&self, other: &Self) -> bool {
+        Self { format: other.format, ..self.clone() } == *other
+    }
+}
+
 impl fmt::Display for Mount {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let partition = self.partition.map(|it| format!(" partition {it}")).unwrap_or_default();
         write!(f, "{} LUN {}{partition}{}", self.vhba, self.lun, if self.read_only { ", read-only" } else { "" })?;
         f.write_str(if self.raw { ", raw" } else { "" })?;
+        self.format.iter().try_for_each(|kind| write!(f, ", format {kind}"))?;
         self.options.iter().try_for_each(|option| write!(f, ", {option}"))
     }
 }

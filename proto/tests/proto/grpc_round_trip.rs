@@ -232,7 +232,8 @@ fn application() -> impl Strategy<Value = Application> {
     let mount = (name(), lun(), prop::option::of(1u8..=128), any::<bool>(), options).prop_map(
         |(vhba, lun, partition, read_only, options)| {
             let raw = !read_only && options.is_empty() && partition.is_none();
-            Mount { vhba, lun, partition, read_only, options, raw }
+            let format = (!raw && !read_only && partition.is_none()).then(|| "xfs".parse().unwrap());
+            Mount { vhba, lun, partition, read_only, options, raw, format }
         },
     );
     let on_loss = prop::sample::select(vec![OnServerLoss::Stay, OnServerLoss::Spare]);

@@ -1,5 +1,6 @@
 //! Runs the commands in the manual. A shell block that begins with `# On d1, d2` runs on those machines of the lab.
 
+mod ansible;
 mod container;
 pub mod example;
 mod packages;

@@ -104,8 +104,9 @@ async fn identify(device: &Path, label: &str) -> Result<FileSystem, Problem> {
             other("holds data in an unknown format, or a damaged file system; check the LUN mapping".to_owned())
         }
         (true, _) => {
-            let text =
-                format!("{label} is blank, and has no file system. Format it on the server: Twinrail never does");
+            let text = format!(
+                "{label} is blank, and has no file system. Format it on the server, or give a new mount format=ext4"
+            );
             Err(problem(Reason::NoFileSystem, text))
         }
     }

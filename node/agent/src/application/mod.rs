@@ -16,6 +16,7 @@
 
 mod address_keeper;
 pub mod addresses;
+mod catalog;
 mod cgroup;
 mod check;
 mod command;
@@ -23,6 +24,7 @@ mod contents;
 mod continuity;
 mod dependencies;
 mod diagnosis;
+mod formatting;
 mod http_get;
 mod kernel_log;
 mod logbook;
@@ -69,6 +71,7 @@ use super::AgentError;
 use super::state_dir::{LINGERS, known_machine_id, lock, machine_id};
 use super::status::Status;
 use super::system::System;
+use catalog::Catalog;
 pub use continuity::Continuity;
 use dependencies::Dependencies;
 use performer::{Performer, Situation, Wanted};
@@ -103,8 +106,8 @@ struct Supervised {
 pub struct Shared {
     /// Set on a diskless server.
     pub system: Option<System>,
-    defined: Vec<ApplicationConfig>,
-    /// The last [`survey`] of each of them.
+    catalog: Catalog,
+    /// The last [`survey`] of each application.
     surveyed: Mutex<BTreeMap<Name, Defined>>,
     mount_dir: PathBuf,
     records: PathBuf,
@@ -132,7 +135,7 @@ impl Applications {
         mount_point::remove_stale_links(&config.mount_dir, &inherited);
         let shared = Arc::new(Shared {
             system: config.diskless.then(|| System::new(&config.state_dir)),
-            defined: config.applications.clone(),
+            catalog: Catalog::new(config),
             surveyed: Mutex::default(),
             logbooks: Default::default(),
             mount_dir: config.mount_dir.clone(),
@@ -152,15 +155,13 @@ impl Applications {
         let mut tasks = JoinSet::new();
         let asking = shared.clone();
         tasks.spawn(async move { match asking.permits.keep_asking().await {} });
-        if config.applications.iter().any(|application| application.unit.is_some()) {
-            tasks.spawn(units::keep_checking(shared.clone()));
-        }
-        if !config.applications.is_empty() {
-            tasks.spawn(survey::keep_surveying(shared.clone()));
-        }
-        if config.applications.iter().any(|application| application.script.is_some()) {
-            tasks.spawn(logs::keep_trimming_all(shared.records.clone()));
-        }
+        tasks.spawn(units::keep_checking(shared.clone()));
+        tasks.spawn(survey::keep_surveying(shared.clone()));
+        let trimming = shared.clone();
+        tasks.spawn(async move {
+            trimming.catalog.wait_for_script().await;
+            logs::keep_trimming_all(trimming.records.clone()).await
+        });
         if let Some(path) = &config.watchdog {
             tasks.spawn(watchdog::run(path.clone(), shared.clone()));
         }
@@ -187,7 +188,7 @@ impl Applications {
                 uid,
             }
         };
-        self.shared.defined.iter().map(write).collect()
+        self.shared.catalog.current().iter().map(write).collect()
     }
 
     /// The timeout of vHBAs with mounts. `None`: the ordinary ones apply, so that an outage does not block a shutdown.
@@ -326,7 +327,8 @@ impl Shared {
 
     /// Why a profile with this service could not run here. `uid`: the owner of its data.
     pub async fn check_arrival(&self, service: &Name, uid: Option<u32>) -> Result<(), Problem> {
-        if let Some(obstacle) = survey::examine(self.application(service)?).await.obstacle(uid) {
+        self.catalog.reload().await;
+        if let Some(obstacle) = survey::examine(&self.application(service)?).await.obstacle(uid) {
             return Err(problem(
                 Reason::ApplicationUnusable,
                 format!("cannot run application '{service}': {obstacle}"),
@@ -361,11 +363,11 @@ impl Shared {
         }
     }
 
-    fn application(&self, name: &Name) -> Result<&ApplicationConfig, Problem> {
-        self.defined.iter().find(|it| it.name == *name).ok_or_else(|| {
+    fn application(&self, name: &Name) -> Result<ApplicationConfig, Problem> {
+        self.catalog.get(name).ok_or_else(|| {
             let advice = match self.is_diskless() {
                 true => "it is diskless, and runs only the service `os`",
-                false => "add it to [[applications]] in its configuration, and restart its agent",
+                false => "define it in a file in /etc/twinrail/applications.d",
             };
             problem(Reason::ApplicationUnknown, format!("the server has no application '{name}'; {advice}"))
         })
@@ -405,7 +407,7 @@ fn records(config: &ServerConfig, machine_id: &str) -> PathBuf {
 /// The units of this server's applications that are enabled, or running without a profile.
 pub async fn unmanaged_units(config: &ServerConfig) -> Vec<Problem> {
     let records = records(config, &known_machine_id(&config.state_dir).unwrap_or_default());
-    units::unmanaged(&config.applications, &config.mount_dir, &records).await
+    units::unmanaged(&config.definitions(), &config.mount_dir, &records).await
 }
 
 /// Stops all services and unmounts their file systems, while no agent runs. Returns what failed.

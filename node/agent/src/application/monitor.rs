@@ -57,7 +57,16 @@ pub struct Monitor {
 
 impl Monitor {
     pub fn start(subject: Subject) -> Self {
-        let (sender, health) = watch::channel(Health::Pending(None));
+        Self::start_with(subject, Health::Pending(None))
+    }
+
+    /// The last verdict stands until there is a new one.
+    pub fn restart(&mut self, subject: Subject) {
+        *self = Self::start_with(subject, self.health());
+    }
+
+    fn start_with(subject: Subject, health: Health) -> Self {
+        let (sender, health) = watch::channel(health);
         let now = Instant::now();
         let results = Arc::<Mutex<CheckResults>>::default();
         let observer = Observer {

@@ -1,5 +1,4 @@
-//! Mounts of a profile's file systems, with util-linux. No type or path comes from the API, and only
-//! options from a fixed list.
+//! Mounts of a profile's file systems, with util-linux. No path comes from the API, and only options from a fixed list.
 
 use std::path::PathBuf;
 use std::time::Duration;

@@ -15,6 +15,7 @@ use twinrail_proto::domain::Name;
 use twinrail_proto::grpc::v1::{ApplicationStatus, Problem, Reason};
 
 use super::diagnosis::Diagnosis;
+use super::formatting::{Unclaimed, format_blank_disks};
 use super::logbook::Logbook;
 use super::monitor::Monitor;
 use super::mounts::probe_disks;
@@ -65,10 +66,7 @@ pub struct Performer {
 impl Performer {
     pub fn new(profile: Name, shared: Arc<Shared>, reports: watch::Sender<Option<Reported>>) -> Self {
         let mut setup = Setup::load(&shared.records, &profile);
-        if let Some(current) = setup.service.as_ref().and_then(|service| shared.application(&service.config.name).ok())
-        {
-            setup.adopt(current);
-        }
+        setup.adopt(|name| shared.catalog.get(name));
         let logbook = shared.logbooks.open(&profile, &shared.records);
         if let Some(service) = &setup.service {
             logbook.follow_unit(service.config.unit_for(&profile), setup.start_time.unwrap_or_else(SystemTime::now));
@@ -107,6 +105,7 @@ impl Performer {
                 Wanted::Here(situation) => (application::Wanted::Here(self.goal(&situation.plan)), Some(&**situation)),
                 Wanted::Gone => (application::Wanted::Gone, None),
             };
+            self.follow_definition(situation);
             let host = self.observe(situation);
             let action = supervisor.next(outcome, goal, &host, clock::now());
             self.setup.keep_record(supervisor.record());
@@ -150,6 +149,17 @@ impl Performer {
             }
         }
         plan.goal(self.version)
+    }
+
+    /// A changed check applies to a service that is already running.
+    fn follow_definition(&mut self, situation: Option<&Situation>) {
+        if let Some(Situation { plan, .. }) = situation
+            && self.setup.adopt(|name| self.shared.catalog.get(name))
+            && let Some(monitor) = &mut self.monitor
+            && let Some(subject) = self.setup.subject(plan, self.shared.system.as_ref())
+        {
+            monitor.restart(subject);
+        }
     }
 
     fn observe(&mut self, situation: Option<&Situation>) -> Host {
@@ -304,7 +314,7 @@ impl Performer {
     async fn stop_unmanaged_unit(&self, plan: &Plan) -> Result<(), Problem> {
         let application = plan.service.as_ref().and_then(|name| self.shared.application(name).ok());
         match application.filter(|application| self.shared.claim(application, &self.profile).is_ok()) {
-            Some(application) => units::stop_unmanaged(application, &self.profile).await,
+            Some(application) => units::stop_unmanaged(&application, &self.profile).await,
             None => Ok(()),
         }
     }
@@ -345,6 +355,13 @@ impl Performer {
         }
         let recorded = granted.as_ref().and_then(|granted| granted.volumes.as_deref());
         volumes::check_luns(plan, devices, recorded.unwrap_or_default()).await?;
+        if let Some(granted) = granted
+            && let Some(Unclaimed { disks, refusal }) =
+                format_blank_disks(plan, devices, granted, |mount| self.setup.has_mount(mount)).await?
+        {
+            self.findings.disks = Some(disks);
+            return refusal.map_or(Ok(Outcome::AwaitsClaim), Err);
+        }
         let mounts = self.setup.examine(plan, devices, &self.mount_directory()).await?;
         if let Some(granted) = granted {
             let new = recorded.map(|recorded| volumes::unrecorded(&mounts, recorded)).transpose()?.unwrap_or_default();
@@ -360,7 +377,8 @@ impl Performer {
 
     async fn start(&mut self, plan: &Plan) -> Result<(), Problem> {
         let name = plan.service.as_ref().expect("only a profile with a service is started");
-        let config = self.shared.application(name)?.clone();
+        self.shared.catalog.reload().await;
+        let config = self.shared.application(name)?;
         self.shared.claim(&config, &self.profile)?;
         self.logbook.follow_unit(config.unit_for(&self.profile), SystemTime::now());
         let service = Service {

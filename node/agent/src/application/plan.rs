@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use twinrail_common::status::reason::problem;
 use twinrail_failover::application::Goal;
 use twinrail_proto::domain::{
-    AdapterId, Claims, HostAddress, IpRoute, MountOption, MountSource, Name, ROOT_MOUNT, Volume,
+    AdapterId, Claims, FileSystemType, HostAddress, IpRoute, MountOption, MountSource, Name, ROOT_MOUNT, Volume,
 };
 use twinrail_proto::grpc::convert::{read_address_claims, read_volumes};
 use twinrail_proto::grpc::internal::v1 as wire;
@@ -25,6 +25,8 @@ pub struct Plan {
     /// The vNICs that have addresses.
     pub nics: Vec<Nic>,
     pub mounts: BTreeMap<Name, Disk>,
+    /// The mounts that ask for a blank LUN to be formatted. A change of these remounts nothing.
+    pub formats: BTreeMap<Name, FileSystemType>,
     pub service: Option<Name>,
     /// Another server is the target of a live move.
     pub prepared_elsewhere: bool,
@@ -144,14 +146,18 @@ impl Plan {
             let routes = it.routes.iter().map(|it| it.parse()).collect::<Result<_, _>>()?;
             Ok(Nic { adapter: it.adapter, device: it.name.parse()?, addresses, routes })
         };
-        let mount = |&wire::AssignedMount { ref name, adapter, lun, partition, read_only, ref options, raw }| {
-            let options = options.iter().map(|option| option.parse()).collect::<Result<_, _>>()?;
-            Ok::<_, MessageError>((
-                name.parse()?,
-                Disk { adapter, lun, partition, read_only, options, is_root: false, is_raw: raw },
-            ))
-        };
+        let mount =
+            |&wire::AssignedMount { ref name, adapter, lun, partition, read_only, ref options, raw, format: _ }| {
+                let options = options.iter().map(|option| option.parse()).collect::<Result<_, _>>()?;
+                Ok::<_, MessageError>((
+                    name.parse()?,
+                    Disk { adapter, lun, partition, read_only, options, is_root: false, is_raw: raw },
+                ))
+            };
+        // A type that this agent does not know leaves the disk blank, which is then reported.
+        let format = |mount: &wire::AssignedMount| Some((mount.name.parse().ok()?, mount.format.parse().ok()?));
         Ok(Self {
+            formats: profile.mounts.iter().filter_map(format).collect(),
             bound_since: profile.bound_since,
             stopping_since: profile.stopping_since,
             nics: profile.vnics.iter().filter(|it| !it.addresses.is_empty()).map(nic).collect::<Result<_, _>>()?,

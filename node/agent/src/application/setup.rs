@@ -101,11 +101,13 @@ impl Setup {
         }
     }
 
-    /// Takes the settings for monitoring from the current configuration. The unit or script stays as it was started.
-    pub fn adopt(&mut self, current: &ApplicationConfig) {
-        if let Some(Service { config, .. }) = &mut self.service {
-            *config = ApplicationConfig { unit: config.unit.take(), script: config.script.take(), ..current.clone() };
-        }
+    /// Takes the settings for monitoring from the current definition, and returns whether they have changed. The unit
+    /// or script stays as it was started.
+    pub fn adopt(&mut self, current: impl FnOnce(&Name) -> Option<ApplicationConfig>) -> bool {
+        let Some(Service { config, .. }) = &mut self.service else { return false };
+        let Some(current) = current(&config.name) else { return false };
+        let adopted = ApplicationConfig { unit: config.unit.clone(), script: config.script.clone(), ..current };
+        std::mem::replace(config, adopted) != *config
     }
 
     /// The started service, to be observed. Its check prefers an address that it was started with.

@@ -6,9 +6,10 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use twinrail_common::clock;
 use twinrail_common::config::{ApplicationConfig, CheckConfig};
+use twinrail_common::status::reason::problem;
 use twinrail_failover::spares::Defined;
+use twinrail_proto::grpc::v1::Reason;
 
 use super::Shared;
 use super::command::query;
@@ -17,16 +18,18 @@ use super::systemctl::Properties;
 const SURVEY_EVERY: Duration = Duration::from_secs(5);
 
 pub async fn keep_surveying(shared: Arc<Shared>) {
-    let mut ticks = clock::every(SURVEY_EVERY);
     loop {
-        ticks.tick().await;
+        let definitions = shared.catalog.current();
+        let errors = definitions.errors.iter().map(|error| problem(Reason::ApplicationUnusable, error.clone()));
+        shared.set_problems(".drop-ins", errors.collect());
         let mut found = BTreeMap::new();
-        for application in &shared.defined {
+        for application in definitions.iter() {
             found.insert(application.name.clone(), examine(application).await);
         }
         if std::mem::replace(&mut *shared.surveyed.lock(), found.clone()) != found {
             shared.news.notify_one();
         }
+        _ = tokio::time::timeout(SURVEY_EVERY, shared.catalog.changed(&definitions)).await;
     }
 }
 

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use twinrail_common::clock;
-use twinrail_common::config::ApplicationConfig;
+use twinrail_common::config::{ApplicationConfig, Definitions};
 use twinrail_common::status::reason::problem;
 use twinrail_proto::domain::Name;
 use twinrail_proto::grpc::v1::{Problem, Reason};
@@ -29,13 +29,13 @@ pub async fn keep_checking(shared: Arc<Shared>) {
     let mut ticks = clock::every(CHECK_EVERY);
     loop {
         ticks.tick().await;
-        let problems = unmanaged(&shared.defined, &shared.mount_dir, &shared.records).await;
+        let problems = unmanaged(&shared.catalog.current(), &shared.mount_dir, &shared.records).await;
         shared.set_problems(".units", problems);
     }
 }
 
 /// Of a template unit, only the instances of profiles that have been on this server are checked.
-pub async fn unmanaged(defined: &[ApplicationConfig], mount_dir: &Path, records: &Path) -> Vec<Problem> {
+pub async fn unmanaged(defined: &Definitions, mount_dir: &Path, records: &Path) -> Vec<Problem> {
     let profiles: BTreeSet<Name> = Setup::profiles(records).into_iter().chain(directories(mount_dir)).collect();
     let units_of = |application: &ApplicationConfig| match application.is_exclusive() {
         true => Vec::from_iter(application.unit.clone()),

@@ -15,6 +15,7 @@ pub trait Adapter: Clone + Default + PartialEq + Serialize + 'static {
     /// The key prefix in the file, such as `vnic` in `vnic.eth0`.
     const NOUN: &'static str;
     fn of_template(template: &Template) -> &BTreeMap<Name, Self>;
+    fn of_template_mut(template: &mut Template) -> &mut BTreeMap<Name, Self>;
     fn of_profile(profile: &Profile) -> &Option<BTreeMap<Name, Self>>;
     fn of_profile_mut(profile: &mut Profile) -> &mut Option<BTreeMap<Name, Self>>;
     /// Only the identity, which is all that the file has for an adapter managed by an updating template.
@@ -24,6 +25,8 @@ pub trait Adapter: Clone + Default + PartialEq + Serialize + 'static {
     fn pool(&self) -> Option<&Name>;
     /// The fields that can name another resource.
     fn references(&self) -> [(&'static str, ResourceKind, &Option<Name>); 3];
+    /// The first two of these fields.
+    fn network_and_pool(&mut self) -> [(&'static str, &mut Option<Name>); 2];
     /// The addresses that no other adapter may have.
     fn addresses(&self) -> Vec<String>;
     /// A copy without the identity and pool fields that `other` omits.
@@ -45,6 +48,10 @@ macro_rules! adapter {
 
             fn of_template(template: &Template) -> &BTreeMap<Name, Self> {
                 &template.$noun
+            }
+
+            fn of_template_mut(template: &mut Template) -> &mut BTreeMap<Name, Self> {
+                &mut template.$noun
             }
 
             fn of_profile(profile: &Profile) -> &Option<BTreeMap<Name, Self>> {
@@ -73,6 +80,10 @@ macro_rules! adapter {
                     (stringify!($pool), ResourceKind::Pool, &self.$pool),
                     ("qos", ResourceKind::QosPolicy, &self.qos),
                 ]
+            }
+
+            fn network_and_pool(&mut self) -> [(&'static str, &mut Option<Name>); 2] {
+                [(stringify!($network), &mut self.$network), (stringify!($pool), &mut self.$pool)]
             }
 
             fn addresses(&self) -> Vec<String> {

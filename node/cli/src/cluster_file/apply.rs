@@ -16,7 +16,7 @@ use super::plan::plan;
 use super::present::Present;
 use super::secrets::take_secrets;
 use super::step::{Change, Difference, Step};
-use super::{ClusterFile, Failure, format, placement, prune};
+use super::{ClusterFile, Failure, defaults, format, placement, prune};
 use crate::Format;
 use crate::commands::follow_all;
 use crate::confirm::{describe, is_refused};
@@ -56,6 +56,10 @@ impl Apply {
         let present = Present::read(session, false).await?;
         give_ports(&mut file, &present);
         let described = present.describe()?;
+        let omissions = defaults::complete(&mut file, &described);
+        if !omissions.is_empty() {
+            return Err(wrong(&source, omissions));
+        }
         let mut steps = steps(&file, &present, &described).map_err(|problems| wrong(&source, problems))?;
         let references = referred(&[&described, &file]);
         if self.prune {
@@ -222,7 +226,7 @@ fn stopped(done: usize, why: Failure, left: &[Step]) -> Failure {
             format!("no director can be reached: {}", tried.join(", "))
         }
         Failure::Usage(why) | Failure::Stopped(why) | Failure::NotInForce(why) => why,
-        Failure::Declined | Failure::Differed => unreachable!("steps only make calls"),
+        Failure::Declined | Failure::Differed | Failure::AlreadyDone(_) => unreachable!("steps only make calls"),
     };
     let failed = &left[0].resource;
     let begun = state.map(|state| format!("\n{state}: {failed}")).unwrap_or_default();

@@ -18,6 +18,7 @@ mod apply;
 mod calls;
 mod check;
 mod context;
+mod defaults;
 mod dependencies;
 mod entries;
 mod export;

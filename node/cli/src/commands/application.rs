@@ -51,14 +51,14 @@ pub struct ApplicationOptions {
     ///
     /// The server mounts it on /mnt/twinrail/PROFILE/NAME. It replaces an existing mount with that name. Optional keys:
     /// partition=NUMBER, read-only, options=OPTION+OPTION. The options are dirsync, discard, lazytime, noatime,
-    /// nodiratime, noexec and sync. Twinrail never formats a disk. With `raw`, the path is a link to the block device,
-    /// for a service that opens the disk itself.
+    /// nodiratime, noexec and sync. With format=ext4 or format=xfs, a blank LUN is formatted before its first use. With
+    /// `raw`, the path is a link to the block device, for a service that opens the disk itself.
     #[arg(long, value_parser = mount)]
     mount: Vec<(String, v1::Mount)>,
     /// Remove a mount (repeatable). The data on the disk is kept.
     #[arg(long, value_name = "NAME")]
     remove_mount: Vec<String>,
-    /// Application to start after the mounts. The server's configuration file must define it.
+    /// Application to start after the mounts. The server must define it.
     #[arg(long, value_name = "NAME", value_parser = NonEmptyStringValueParser::new())]
     service: Option<String>,
     /// Remove the service.
@@ -123,14 +123,15 @@ impl ApplicationOptions {
 /// `data,vhba=hba0,lun=1,partition=2,read-only,options=noatime+discard`, for clap. An option may also stand alone, as
 /// in fstab.
 fn mount(text: &str) -> Result<(String, v1::Mount), String> {
-    const EXPECTED: &str = "expected NAME,vhba=VHBA,lun=LUN[,partition=NUMBER][,read-only|raw][,options=OPTION+OPTION]";
+    const EXPECTED: &str =
+        "expected NAME,vhba=VHBA,lun=LUN[,partition=NUMBER][,read-only|raw][,options=OPTION+OPTION][,format=ext4|xfs]";
     let mut parts = text.split(',').map(str::trim);
     let name = parts.next().filter(|it| !it.is_empty() && !it.contains('=')).ok_or(EXPECTED)?;
     let read_only = parts.clone().any(|part| part == "read-only");
     let raw = parts.clone().any(|part| part == "raw");
     let parts = parts.filter(|part| !["read-only", "raw"].contains(part));
     let (pairs, mut options): (Vec<_>, Vec<_>) = parts.partition(|part| part.contains('='));
-    let words = Words::new(name, pairs.into_iter(), &["vhba", "lun", "partition", "options"]);
+    let words = Words::new(name, pairs.into_iter(), &["vhba", "lun", "partition", "options", "format"]);
     let words = words.map_err(|problem| format!("{problem}; {EXPECTED}"))?;
     let (vhba, lun) = words.get("vhba").zip(words.number("lun")?).ok_or(EXPECTED)?;
     let partition = words.number("partition")?.unwrap_or_default();
@@ -138,7 +139,8 @@ fn mount(text: &str) -> Result<(String, v1::Mount), String> {
     let options: Result<BTreeSet<MountOption>, _> = options.into_iter().map(str::parse).collect();
     let options = options.map_err(|problem| format!("{problem}; {EXPECTED}"))?;
     let options = options.iter().map(ToString::to_string).collect();
-    Ok((name.to_owned(), v1::Mount { vhba: vhba.to_owned(), lun, partition, read_only, options, raw }))
+    let format = words.get("format").unwrap_or_default().to_owned();
+    Ok((name.to_owned(), v1::Mount { vhba: vhba.to_owned(), lun, partition, read_only, options, raw, format }))
 }
 
 /// The lines of `show`. A profile or template without an application has none.
@@ -157,13 +159,14 @@ pub fn setting_facts(message: &impl HasApplication) -> Vec<(&'static str, String
 
 /// `directory` contains the mounts on the server. It is empty if unknown.
 pub fn mount_part(mounts: &BTreeMap<String, v1::Mount>, directory: &str) -> Option<(&'static str, Table)> {
-    let rows = mounts.iter().map(|(name, v1::Mount { vhba, lun, partition, read_only, options, raw })| {
+    let rows = mounts.iter().map(|(name, v1::Mount { vhba, lun, partition, read_only, options, raw, format })| {
         let mode = match (raw, read_only) {
             (true, _) => "raw",
             (false, true) => "read-only",
             (false, false) => "read-write",
         };
-        let mode: Vec<&str> = [mode].into_iter().chain(options.iter().map(String::as_str)).collect();
+        let mut mode = [&[mode.to_owned()], &options[..]].concat();
+        mode.extend((!format.is_empty()).then(|| format!("format={format}")));
         let path = if directory.is_empty() { NOTHING.to_owned() } else { format!("{directory}/{name}") };
         vec![name.clone(), vhba.clone(), lun.to_string(), or_none(*partition), mode.join(","), path]
     });

@@ -215,6 +215,13 @@ impl ProfileCommand {
 
 async fn deploy(session: &Session, name: &str, server: Option<&str>, how: Binding) -> Result<(), Failure> {
     let name = full(ResourceKind::Profile, name);
+    // A director that is to choose the server may refuse for another reason first.
+    if session.options.if_needed
+        && let Some(binding) = get(session, &name, false).await?.binding
+    {
+        let result = format!("profile '{}' is already deployed on server '{}'", short(&name), short(&binding.server));
+        return Err(Failure::AlreadyDone(result));
+    }
     let (server, etag) = (server.map(|server| full(ResourceKind::Server, server)), how.precondition.etag());
     let mut response = send!(
         session,

@@ -28,14 +28,14 @@ pub struct NewProfile {
     /// Template to create the profile from.
     #[arg(long)]
     template: Option<String>,
-    /// Add a vNIC, as NAME,lan=LAN,mac-pool=POOL (repeatable).
+    /// Add a vNIC, as NAME,lan=LAN,mac-pool=POOL (repeatable). The only LAN or pool is the default.
     ///
     /// The vNIC is in addition to those of the template. For a fixed address, replace mac-pool with mac=MAC. Optional
     /// keys: vlan=ID or trunk=ID+ID, mtu=BYTES, qos=POLICY, allow-macs=MAC+MAC or allow-macs=any,
     /// address=IP/LENGTH+IP/LENGTH, ip-pool=POOL+POOL, route=default@GATEWAY+SUBNET@GATEWAY, device-name=NAME.
     #[arg(long)]
     vnic: Vec<VnicWords>,
-    /// Add a vHBA, as NAME,san=SAN,wwn-pool=POOL (repeatable).
+    /// Add a vHBA, as NAME,san=SAN,wwn-pool=POOL (repeatable). The only SAN or pool is the default.
     ///
     /// The vHBA is in addition to those of the template. For fixed WWNs, replace wwn-pool with wwpn=WWN,wwnn=WWN.
     /// Optional keys: luns=LUN+LUN, boot-lun=LUN, qos=POLICY.

@@ -83,14 +83,14 @@ pub enum Mode {
 
 #[derive(Args, Debug)]
 pub struct Adapters {
-    /// Define a vNIC, as NAME,lan=LAN,mac-pool=POOL (repeatable).
+    /// Define a vNIC, as NAME,lan=LAN,mac-pool=POOL (repeatable). The only LAN or pool is the default.
     ///
     /// Optional keys: vlan=ID or trunk=ID+ID, mtu=BYTES, qos=POLICY, allow-macs=MAC+MAC or allow-macs=any,
     /// ip-pool=POOL+POOL, route=default@GATEWAY+SUBNET@GATEWAY, device-name=NAME. In a device name, {profile} stands
     /// for the profile's name.
     #[arg(long)]
     vnic: Vec<VnicWords>,
-    /// Define a vHBA, as NAME,san=SAN,wwn-pool=POOL (repeatable).
+    /// Define a vHBA, as NAME,san=SAN,wwn-pool=POOL (repeatable). The only SAN or pool is the default.
     ///
     /// Optional keys: luns=LUN+LUN, boot-lun=LUN, qos=POLICY.
     #[arg(long)]

@@ -47,10 +47,10 @@ impl VhbaCommand {
 
 #[derive(Args, Clone, Debug)]
 pub struct VhbaContent {
-    /// SAN to connect the vHBA to.
+    /// SAN to connect the vHBA to [default for a new vHBA: the only SAN]
     #[arg(long)]
     san: Option<String>,
-    /// Allocate the WWPN and WWNN from this pool.
+    /// Allocate the WWPN and WWNN from this pool [default for a new vHBA: the only pool of WWNs]
     #[arg(long, conflicts_with_all = ["wwpn", "wwnn"])]
     wwn_pool: Option<String>,
     /// Use this fixed World Wide Port Name.

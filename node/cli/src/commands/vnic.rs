@@ -24,10 +24,10 @@ pub type VnicCommand = AdapterCommand<VnicContent>;
 
 #[derive(Args, Clone, Debug)]
 pub struct VnicContent {
-    /// LAN to connect the vNIC to.
+    /// LAN to connect the vNIC to [default for a new vNIC: the only LAN]
     #[arg(long)]
     lan: Option<String>,
-    /// Allocate the MAC address from this pool.
+    /// Allocate the MAC address from this pool [default for a new vNIC: the only pool of MACs]
     #[arg(long, conflicts_with = "mac")]
     mac_pool: Option<String>,
     /// Use this fixed MAC address.
@@ -40,7 +40,7 @@ pub struct VnicContent {
     #[arg(long, value_delimiter = ',', conflicts_with = "native")]
     trunk: Option<Vec<u32>>,
     /// Native mode: frames are untagged on both the server and the LAN (the default for a new vNIC).
-    #[arg(long)]
+    #[arg(long, visible_alias = "no-vlan")]
     native: bool,
     /// MTU in bytes, 1280 to 9000 [default for a new vNIC: 1500]
     #[arg(long, value_parser = mtu)]

@@ -1,4 +1,4 @@
-//! The applications that profiles may name. Only this file, on the server, says what an application runs.
+//! The applications that profiles may name. Only files on the server say what an application runs.
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -88,7 +88,7 @@ impl ApplicationConfig {
     }
 }
 
-pub(super) fn check_applications(applications: &[ApplicationConfig]) -> Vec<Problem> {
+pub(super) fn check_applications<'a>(applications: impl IntoIterator<Item = &'a ApplicationConfig>) -> Vec<Problem> {
     let mut found = Vec::new();
     let (mut names, mut units) = (BTreeSet::new(), BTreeSet::new());
     for it in applications {

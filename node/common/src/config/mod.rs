@@ -4,6 +4,7 @@
 mod application;
 mod check;
 mod director;
+mod drop_ins;
 mod namespace;
 mod rail;
 mod review;
@@ -26,6 +27,7 @@ use twinrail_proto::domain::{MAX_DIRECTORS, Name, RailAddresses, Timing};
 pub use application::ApplicationConfig;
 pub use check::{CheckConfig, CheckTarget};
 pub use director::{DirectorConfig, DirectorVhba, InitialDirector, Listen};
+pub use drop_ins::Definitions;
 pub use namespace::{Namespace, Nic};
 pub use rail::{DatapathSetting, RailChoice, Transport, Verbs, VerbsRail, rail_kinds};
 pub use review::review;

@@ -3,11 +3,13 @@
 use serde::de::DeserializeOwned;
 use toml::{Table, Value};
 
+use super::drop_ins::DropIn;
 use super::{Check, DirectorConfig, Problem, ServerConfig, hide_urls};
 
 const DIRECTOR_SAMPLE: &str = include_str!("../../../samples/director.toml");
 const SERVER_SAMPLE: &str =
     concat!(include_str!("../../../samples/server.toml"), "\n[[applications]]\nname = 'sample'");
+const DROP_IN_SAMPLE: &str = "[[applications]]\nname = 'sample'";
 /// The checks of these keys compare them with each other.
 const RELATED: [&str; 3] = ["name", "rails", "directors"];
 
@@ -17,6 +19,9 @@ type Trial<'a> = &'a dyn Fn(Table) -> Result<(), String>;
 /// Returns the role for which the file is written, and its mistakes.
 pub fn review(text: &str) -> (&'static str, Vec<Problem>) {
     let Ok(table) = text.parse::<Table>() else { return ("unknown", syntax_errors(text)) };
+    if table.keys().eq(["applications"]) {
+        return ("application", mistakes::<DropIn>(&table, DROP_IN_SAMPLE));
+    }
     let (director, server) =
         (mistakes::<DirectorConfig>(&table, DIRECTOR_SAMPLE), mistakes::<ServerConfig>(&table, SERVER_SAMPLE));
     let is_director = match (table.contains_key("data_dir"), table.contains_key("state_dir")) {
@@ -139,6 +144,8 @@ mod tests {
         assert_eq!(fields(SERVER_SAMPLE, &edits), ("server", expected.to_owned()));
         let edits = [("1.2:7400", "1.2:74000"), ("id = 3", "id = 1")];
         assert_eq!(fields(DIRECTOR_SAMPLE, &edits).1, "directors[2].api directors.id");
+        let drop_in = "[[applications]]\nname = 'web'\nunit = 'nginx'\nusr = 'www'";
+        assert_eq!(fields(drop_in, &[]), ("application", "applications[1].usr".to_owned()));
         assert_eq!(fields("a = dc1\nb = 1\nc = \"x\n", &[]).1, "line 1 line 3");
     }
 }

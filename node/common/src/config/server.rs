@@ -5,6 +5,7 @@ use serde::Deserialize;
 use twinrail_proto::domain::{Memory, Name, RailAddresses};
 
 use super::application::{ApplicationConfig, check_applications};
+use super::drop_ins::Definitions;
 use super::rail::check_rails;
 use super::security::{Mode, ServerSecurity, folder};
 use super::{
@@ -54,6 +55,9 @@ pub struct ServerConfig {
     pub vm_user: VmUser,
     #[serde(default)]
     pub applications: Vec<ApplicationConfig>,
+    /// Its `*.toml` files define further applications.
+    #[serde(default = "application_dir")]
+    pub application_dir: PathBuf,
     #[serde(default)]
     pub telemetry: Telemetry,
     #[serde(default)]
@@ -62,6 +66,10 @@ pub struct ServerConfig {
 
 fn reserved_memory() -> Memory {
     Memory::GIB
+}
+
+fn application_dir() -> PathBuf {
+    "/etc/twinrail/applications.d".into()
 }
 
 fn mount_dir() -> PathBuf {
@@ -167,6 +175,18 @@ impl ServerConfig {
         self.security.as_ref().map_or(Mode::Open, |it| if it.insecure { Mode::OpenOnPurpose } else { Mode::Secure })
     }
 
+    /// The applications of this file and of the drop-in files, as they are now.
+    pub fn definitions(&self) -> Definitions {
+        let mut definitions = Definitions::new(self.applications.clone());
+        self.drop_in_dir().into_iter().for_each(|directory| definitions.reload(directory));
+        definitions
+    }
+
+    /// A diskless server runs only the application of its boot image.
+    pub fn drop_in_dir(&self) -> Option<&Path> {
+        (!self.diskless).then_some(&self.application_dir)
+    }
+
     pub fn security_dir(&self) -> PathBuf {
         folder(self.security.as_ref().and_then(|it| it.dir.as_ref()), &self.state_dir)
     }
@@ -181,6 +201,7 @@ impl Check for ServerConfig {
             check_path("trial.flight_recorder", self.trial.flight_recorder.as_deref()).err(),
             self.mode().check(&self.rails).err(),
             relative("mount_dir", &self.mount_dir),
+            relative("application_dir", &self.application_dir),
             problem_if(
                 self.mount_timeout_s.is_some_and(|seconds| !(1..=86_400).contains(&seconds)),
                 "mount_timeout_s",

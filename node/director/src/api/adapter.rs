@@ -36,7 +36,7 @@ pub trait AdapterResource: Sized {
     const LIST: &'static str;
     const FIELD: &'static str;
     const ID_FIELD: &'static str;
-    type Message: prost::Message + prost::Name + Clone + Default;
+    type Message: prost::Message + prost::Name + Clone + Default + 'static;
     type Spec;
     fn of(profile: &Profile) -> &BTreeMap<Name, Self>;
     fn write(&self, profile: &Name, modified: Revision) -> Self::Message;
@@ -246,11 +246,12 @@ impl Api {
         (parent, id, etag): (&str, &str, &str),
         message: Option<T::Message>,
     ) -> Result<Changed<T::Message>, Status> {
+        let message = self.with_defaults(head.head(), message).await?;
         let (address, spec) = checked(|problems| {
             let profile = parse_reference(ResourceKind::Profile, parent, &Path::Root("parent"), problems);
             let name = parse_name(id, &Path::Root(T::ID_FIELD), problems);
             let if_match = parse_etag(etag, &ETAG, problems);
-            let spec = T::read(message.unwrap_or_default(), &Path::Root(T::FIELD), problems);
+            let spec = T::read(message, &Path::Root(T::FIELD), problems);
             Some((Address { profile: profile?, name: name?, if_match: if_match? }, spec?))
         })?;
         self.change_adapter::<T>(head, address.clone(), Intent::Apply(T::create(address, spec))).await

@@ -36,6 +36,7 @@ mod audit_text;
 mod bandwidth;
 mod ca_rotation;
 mod call;
+mod defaults;
 mod device;
 mod evacuation;
 mod event;

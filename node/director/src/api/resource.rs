@@ -27,7 +27,7 @@ use crate::Intent;
 /// A kind of resource that the API shows.
 pub trait ReadableResource: Sized {
     const KIND: ResourceKind;
-    type Message: prost::Message + prost::Name + Clone + Default;
+    type Message: prost::Message + prost::Name + Clone + Default + 'static;
     fn table(state: &State) -> &BTreeMap<Name, Versioned<Self>>;
     fn write(&self, stamp: Stamp) -> Self::Message;
     /// The value in an event's resource, if that is of this kind.
@@ -261,9 +261,10 @@ impl Api {
         id: &str,
         message: Option<T::Message>,
     ) -> Result<Changed<T::Message>, Status> {
+        let message = self.with_defaults(head.head(), message).await?;
         let (name, value) = checked(|problems| {
             let name = parse_name(id, &Path::Root(T::ID_FIELD), problems)?;
-            let value = T::read(message.unwrap_or_default(), name.clone(), &Path::Root(T::FIELD), problems);
+            let value = T::read(message, name.clone(), &Path::Root(T::FIELD), problems);
             Some((name, value?))
         })?;
         self.change_resource::<T>(head, name, Intent::Apply(T::create(value))).await
@@ -275,7 +276,7 @@ impl Api {
         message: Option<T::Message>,
         mask: Option<&FieldMask>,
     ) -> Result<Changed<T::Message>, Status> {
-        let message = message.unwrap_or_default();
+        let message = self.with_defaults(head.head(), message).await?;
         let at = Path::Root(T::FIELD);
         let (name, update) = checked(|problems| {
             let (name, etag) = T::addressed(&message);

@@ -317,10 +317,12 @@ fn disks(vhba: &Vhba, kept: impl IntoIterator<Item = LunNumber>) -> Disks {
 }
 
 fn application_change(before: &Application, after: &Application) -> Option<String> {
-    let unmounts = before.mounts.iter().any(|(name, it)| after.mounts.get(name) != Some(it));
+    let unmounts =
+        before.mounts.iter().any(|(name, old)| after.mounts.get(name).is_none_or(|new| !new.is_mounted_like(old)));
+    let remounts = unmounts || after.mounts.len() != before.mounts.len();
     match &before.service {
         Some(service) if after.service != before.service => Some(format!("service {service} is stopped")),
-        Some(service) if after.mounts != before.mounts => Some(format!("service {service} is restarted")),
+        Some(service) if remounts => Some(format!("service {service} is restarted")),
         _ => unmounts.then(|| "file systems are unmounted".to_owned()),
     }
 }

@@ -101,7 +101,7 @@ fn prepared(core: &Core, state: &State, found: &Profile) -> AssignedProfile {
 }
 
 fn mount(profile: &Profile, name: &Name, mount: &Mount) -> Option<AssignedMount> {
-    let Mount { vhba, lun, partition, read_only, options, raw } = mount;
+    let Mount { vhba, lun, partition, read_only, options, raw, format } = mount;
     let options = options.iter().map(ToString::to_string).collect();
     let (adapter, partition) = (profile.vhbas.get(vhba)?.id.0, partition.map_or(0, u32::from));
     Some(AssignedMount {
@@ -112,6 +112,7 @@ fn mount(profile: &Profile, name: &Name, mount: &Mount) -> Option<AssignedMount>
         read_only: *read_only,
         options,
         raw: *raw,
+        format: format.map(|kind| kind.to_string()).unwrap_or_default(),
     })
 }
 

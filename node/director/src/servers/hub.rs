@@ -317,7 +317,8 @@ impl AgentHub {
         self.update(server, session, |agent| {
             (agent.devices, agent.vhbas, agent.carriers) = Default::default();
             agent.applications = report.applications;
-            if !report.defined.is_empty() {
+            // An agent that reports its memory always lists its applications, even after the last one was removed.
+            if !report.defined.is_empty() || report.memory_bytes.is_some() {
                 agent.offer.applications = read_defined(&report.defined);
             }
             agent.offer.own_devices = report.own_devices.iter().filter_map(|name| name.parse().ok()).collect();

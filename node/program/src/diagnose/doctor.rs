@@ -167,7 +167,11 @@ fn role(findings: &mut Findings, path: &Path) {
 }
 
 fn applications(findings: &mut Findings, server: &ServerConfig) {
-    if server.applications.iter().all(|application| application.unit.is_none()) {
+    let definitions = server.definitions();
+    if !definitions.errors.is_empty() {
+        findings.report(Error, "applications", "", definitions.errors.clone());
+    }
+    if definitions.iter().all(|application| application.unit.is_none()) {
         return;
     }
     let problems = match tokio::runtime::Builder::new_current_thread().enable_all().build() {

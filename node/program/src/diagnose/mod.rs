@@ -24,7 +24,7 @@ pub(crate) use self::machine::run_line;
 
 #[derive(Subcommand)]
 pub enum Diagnose {
-    /// Report all mistakes in the configuration file of a director or server.
+    /// Report all mistakes in the configuration file of a director or server, or in an application's drop-in file.
     ///
     /// The exit status is 1 if there are any. The file may be for another machine.
     CheckConfig {

@@ -5,13 +5,14 @@ use std::sync::Arc;
 
 use clap::Args;
 use futures::future::LocalBoxFuture;
+use twinrail_cli::Options;
 use twinrail_common::config::{self, DirectorConfig, InitialDirector, load_director};
 use twinrail_director::{Membership, director_with_another_ca, membership};
 use twinrail_security::{Authorities, Authority, Kind, files};
 
 use super::config_file::missing_entries;
 use super::new_director::Joining;
-use super::redeem::{JoinError, TokenSource, cannot};
+use super::redeem::{Done, JoinError, TokenSource, cannot};
 use crate::namespace::Visit;
 
 #[derive(Args)]
@@ -22,17 +23,16 @@ pub struct DirectorJoin {
     new: Joining,
 }
 
-/// Sets up a new director, or only fetches the CA for a configured one. Returns the message for the operator.
-pub fn join_director(
-    arguments: DirectorJoin,
-    is_confirmed: bool,
-) -> LocalBoxFuture<'static, Result<String, JoinError>> {
+/// Sets up a new director, or only fetches the CA for a configured one.
+pub fn join_director(arguments: DirectorJoin, options: &Options) -> LocalBoxFuture<'static, Result<Done, JoinError>> {
+    let is_confirmed = options.skips_confirmation();
+    let if_needed = options.if_needed();
     Box::pin(async move {
         let path = &arguments.new.setup.config;
         if !path.exists() {
-            return arguments.new.run(arguments.token.read(Kind::Director)?, is_confirmed).await;
+            return arguments.new.run(arguments.token.read(Kind::Director)?, is_confirmed).await.map(Done::Changed);
         }
-        if arguments.new.has_settings() {
+        if arguments.new.has_settings() && !if_needed {
             return Err(JoinError::Unfit(format!(
                 "{} exists: edit it instead of giving settings as options",
                 path.display()
@@ -55,6 +55,11 @@ pub fn join_director(
                  --director {issuer}` here and `twinrail director join` on {issuer}"
             );
             refuse_if_member(&config, &problem).await?;
+        } else if if_needed && folder.join(files::CA_KEY).exists() {
+            return Ok(Done::Unchanged(format!(
+                "director {} has already joined cluster {}",
+                config.name, config.cluster
+            )));
         }
         files::check_writable(&folder)?;
         let had_one = folder.join(files::CA_KEY).exists();
@@ -70,7 +75,7 @@ pub fn join_director(
         } else {
             "Start the director, unless it is already running and waiting for the CA"
         };
-        Ok(format!("{} now contains the CA of cluster {}. {next}", folder.display(), config.cluster))
+        Ok(Done::Changed(format!("{} now contains the CA of cluster {}. {next}", folder.display(), config.cluster)))
     })
 }
 
@@ -90,7 +95,7 @@ fn complete_director_list(config: &DirectorConfig, members: &str) -> Result<(), 
 }
 
 /// Creates the CA of a cluster that has so far run without security.
-pub fn create_ca(path: PathBuf) -> LocalBoxFuture<'static, Result<String, JoinError>> {
+pub fn create_ca(path: PathBuf) -> LocalBoxFuture<'static, Result<Done, JoinError>> {
     Box::pin(async move {
         let (config, _visit) = secure(&path)?;
         let folder = config.security_dir();
@@ -111,11 +116,11 @@ pub fn create_ca(path: PathBuf) -> LocalBoxFuture<'static, Result<String, JoinEr
             refuse_if_member(&config, &problem).await?;
         }
         Authority::create(&config.cluster, &folder)?;
-        Ok(format!(
+        Ok(Done::Changed(format!(
             "created a CA in {}. Restart this director, then run `twinrail token create --director NAME` for each \
              other director",
             folder.display()
-        ))
+        )))
     })
 }
 

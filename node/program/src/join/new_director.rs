@@ -8,6 +8,7 @@ use std::time::Duration;
 use clap::{Args, ValueEnum};
 use futures::future::LocalBoxFuture;
 use rustix::process::{Pid, Signal, kill_process};
+use twinrail_cli::Options;
 use twinrail_common::config::{self, DIRECTOR_FILE, DirectorConfig, InitialDirector};
 use twinrail_common::rails::route_check;
 use twinrail_director::{Membership, membership};
@@ -23,8 +24,8 @@ use twinrail_security::{Authority, files};
 use super::address::{describe, own_addresses};
 use super::beside::Beside;
 use super::config_file::{Machine, namespace_section, transport};
-use super::redeem::{Given, JoinError, cannot};
-use super::unit;
+use super::redeem::{Done, Given, JoinError, cannot};
+use super::{pools, unit};
 use crate::namespace::Draft;
 
 const DATA_DIR: &str = "/var/lib/twinrail";
@@ -56,6 +57,9 @@ pub struct DirectorInit {
     /// Time for which vNICs and disks continue without a quorum, such as 7d. See `twinrail cluster update`.
     #[arg(long, value_name = "TIME", default_value_t)]
     quorum_grace: QuorumGrace,
+    /// Create the pools `macs` and `wwns`, each with 65,536 locally administered addresses under a random prefix.
+    #[arg(long)]
+    pools: bool,
     #[command(flatten)]
     setup: Setup,
 }
@@ -101,12 +105,19 @@ enum Role {
 }
 
 /// The cluster is bootstrapped by a temporary process, so the configuration has `join = true` from the start.
-pub fn init_director(
-    arguments: DirectorInit,
-    is_confirmed: bool,
-) -> LocalBoxFuture<'static, Result<String, JoinError>> {
+pub fn init_director(arguments: DirectorInit, options: &Options) -> LocalBoxFuture<'static, Result<Done, JoinError>> {
+    let is_confirmed = options.skips_confirmation();
+    let if_needed = options.if_needed();
     Box::pin(async move {
-        let DirectorInit { cluster, name, rail_a: a, rail_b: b, rdma_disks, verbs, quorum_grace, setup } = arguments;
+        let DirectorInit { cluster, name, rail_a: a, rail_b: b, rdma_disks, verbs, quorum_grace, pools, setup } =
+            arguments;
+        if if_needed
+            && let Ok(present) = config::load_director(&setup.config)
+            && present.cluster == cluster.as_str()
+            && present.name == name
+        {
+            return Ok(Done::Unchanged(format!("this machine is already director {name} of cluster {cluster}")));
+        }
         let (cluster, rails) = (cluster.to_string(), RailAddresses { a, b });
         let machine = Machine {
             cluster,
@@ -132,20 +143,24 @@ pub fn init_director(
             )));
         }
         let temporary = machine.director(&config.data_dir, false, &config.directors)?;
-        let warning = bootstrap(&temporary, &config.data_dir, quorum_grace).await?;
+        let warnings = bootstrap(&temporary, &config.data_dir, configure(quorum_grace, pools)).await?;
         let next = setup.finish(&machine, &config.directors, draft)?;
-        warning.inspect(|warning| eprintln!("warning: {warning}"));
+        warnings.iter().for_each(|warning| eprintln!("warning: {warning}"));
         // If the unit was started, this waits until the cluster accepts commands.
         registered_store().await;
-        Ok(format!(
+        Ok(Done::Changed(format!(
             "created cluster {}; {next}. For each further director, run `twinrail token create --director NAME` here",
             machine.cluster
-        ))
+        )))
     })
 }
 
-/// Returns a warning if the cluster exists, but lacks its grace.
-async fn bootstrap(config: &str, data_dir: &Path, grace: QuorumGrace) -> Result<Option<String>, JoinError> {
+/// `configure` runs once the cluster exists. Returns its warnings.
+async fn bootstrap(
+    config: &str,
+    data_dir: &Path,
+    configure: impl Future<Output = Vec<String>>,
+) -> Result<Vec<String>, JoinError> {
     let program = Path::new("/proc/self/exe");
     let mut command = tokio::process::Command::new(program);
     command
@@ -166,15 +181,27 @@ async fn bootstrap(config: &str, data_dir: &Path, grace: QuorumGrace) -> Result<
         founded = founded => founded.is_ok(),
         _ = director.wait() => false,
     };
-    let warning = if is_founded && !grace.is_none() { set_grace(grace).await.err() } else { None };
-    let warning = warning.map(|cause| {
-        format!("cannot set the quorum grace: {cause}; run `twinrail cluster update --quorum-grace {grace}`")
-    });
+    let warnings = if is_founded { configure.await } else { Vec::new() };
     if let Some(pid) = director.id().and_then(|it| Pid::from_raw(it as i32)) {
         _ = kill_process(pid, Signal::TERM);
         _ = director.wait().await;
     }
-    if is_founded { Ok(warning) } else { Err(JoinError::Bootstrap(data_dir.to_owned())) }
+    if is_founded { Ok(warnings) } else { Err(JoinError::Bootstrap(data_dir.to_owned())) }
+}
+
+async fn configure(grace: QuorumGrace, with_pools: bool) -> Vec<String> {
+    let mut warnings = Vec::new();
+    if !grace.is_none()
+        && let Err(cause) = set_grace(grace).await
+    {
+        warnings.push(format!(
+            "cannot set the quorum grace: {cause}; run `twinrail cluster update --quorum-grace {grace}`"
+        ));
+    }
+    if with_pools && let Err(cause) = pools::create().await {
+        warnings.push(format!("cannot create the pools: {cause}; use `twinrail pool create`"));
+    }
+    warnings
 }
 
 async fn set_grace(grace: QuorumGrace) -> Result<(), String> {

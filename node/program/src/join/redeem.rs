@@ -55,6 +55,13 @@ pub enum JoinError {
     Bootstrap(PathBuf),
 }
 
+/// The result of a command, with the message for the operator.
+pub enum Done {
+    Changed(String),
+    /// With `--if-needed`, the machine was already set up.
+    Unchanged(String),
+}
+
 pub(super) fn cannot(operation: &'static str, path: &Path) -> impl FnOnce(io::Error) -> JoinError {
     move |source| JoinError::File { operation, path: path.to_owned(), source }
 }

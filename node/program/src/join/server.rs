@@ -18,7 +18,7 @@ use twinrail_security::{Credentials, Kind, PrivateKey, Token, files};
 
 use super::address::{describe, own_addresses};
 use super::config_file::Machine;
-use super::redeem::{JoinError, TokenSource, cannot};
+use super::redeem::{Done, JoinError, TokenSource, cannot};
 use super::unit;
 
 const STATE_DIR: &str = "/var/lib/twinrail-server";
@@ -51,8 +51,8 @@ pub struct ServerJoin {
     no_start: bool,
 }
 
-/// Returns the message for the operator. All local checks run before the single-use token is sent.
-pub fn join_server(arguments: ServerJoin) -> LocalBoxFuture<'static, Result<String, JoinError>> {
+/// All local checks run before the single-use token is sent.
+pub fn join_server(arguments: ServerJoin, if_needed: bool) -> LocalBoxFuture<'static, Result<Done, JoinError>> {
     Box::pin(async move {
         let ServerJoin { token, config: path, state_dir, rail_a, rail_b, device_nodes, no_start } = arguments;
         let (given, path) = (token.read(Kind::Server)?, std::path::absolute(&path).map_err(cannot("find", &path))?);
@@ -81,6 +81,13 @@ pub fn join_server(arguments: ServerJoin) -> LocalBoxFuture<'static, Result<Stri
         }
         let folder = config.security_dir();
         refuse_another_ca(&config, &given.token)?;
+        let has_key = Credentials::read(&folder).is_ok() && !given.token.authority.conflicts_with(&folder);
+        if if_needed && added.is_empty() && has_key {
+            return Ok(Done::Unchanged(format!(
+                "server {} has already joined cluster {}",
+                config.name, config.cluster
+            )));
+        }
         check_writable(&config, &path, !added.is_empty())?;
         let key = PrivateKey::generate()?;
         let answer = given.redeem(JoinRequest { public_key: key.public().der(), ..Default::default() }).await?;
@@ -96,12 +103,12 @@ pub fn join_server(arguments: ServerJoin) -> LocalBoxFuture<'static, Result<Stri
             },
         };
         let [a, b] = Rail::ALL.map(|rail| describe(config.rails.addresses().on(rail)));
-        Ok(format!(
+        Ok(Done::Changed(format!(
             "server {} has joined cluster {}; its configuration is {}. Rail A is {a}, and rail B is {b}. {next}",
             config.name,
             config.cluster,
             path.display()
-        ))
+        )))
     })
 }
 

@@ -229,6 +229,7 @@ export const application: Field[] = [
     text("lun", "LUN", { notation: integer, placeholder: "0", Picker: LunPicker }),
     text("partition", "Partition", { notation: integer, placeholder: "Whole LUN" }),
     text("options", "Options", { notation: keywords, hint: "For example: noatime, discard" }),
+    text("format", "Format", { placeholder: "Never", hint: "ext4 or xfs, for a blank LUN at its first use" }),
     flag("read_only", "Read-only"),
     flag("raw", "Raw", { hint: "The service opens the disk itself." }),
   ]),

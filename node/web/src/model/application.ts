@@ -10,8 +10,8 @@ import type { Condition } from "./health";
 
 export const DEFAULT_RESTARTS = 3;
 
-export function mountText(name: string, { vhba, lun, readOnly, options, raw }: Mount): string {
-  const details = [vhba, `LUN ${lun}`, raw && "raw", readOnly && "read-only", ...options];
+export function mountText(name: string, { vhba, lun, readOnly, options, raw, format }: Mount): string {
+  const details = [vhba, `LUN ${lun}`, raw && "raw", readOnly && "read-only", ...options, format && `format ${format}`];
   return `${name} (${details.filter(Boolean).join(", ")})`;
 }
 

@@ -175,14 +175,28 @@ fn read_max_restarts(value: u32) -> Result<Option<u32>, String> {
     }
 }
 
-fn write_mount(Mount { vhba, lun, partition, read_only, options, raw }: &Mount) -> v1::Mount {
+fn write_mount(Mount { vhba, lun, partition, read_only, options, raw, format }: &Mount) -> v1::Mount {
     let options = options.iter().map(ToString::to_string).collect();
     let partition = partition.map_or(0, u32::from);
-    v1::Mount { vhba: vhba.to_string(), lun: lun.get().into(), partition, read_only: *read_only, options, raw: *raw }
+    let format = format.map(|kind| kind.to_string()).unwrap_or_default();
+    v1::Mount {
+        vhba: vhba.to_string(),
+        lun: lun.get().into(),
+        partition,
+        read_only: *read_only,
+        options,
+        raw: *raw,
+        format,
+    }
 }
 
 fn read_mount(message: v1::Mount, at: &Path<'_>, problems: &mut Problems) -> Option<Mount> {
-    let v1::Mount { vhba, lun, partition, read_only, options, raw } = message;
+    let v1::Mount { vhba, lun, partition, read_only, options, raw, format } = message;
+    if !format.is_empty() && (raw || read_only || partition != 0) {
+        problems.add(&at.field("format"), "a partition, a raw disk or a read-only mount cannot be formatted");
+        return None;
+    }
+    let format = problems.check(&at.field("format"), (!format.is_empty()).then(|| format.parse()).transpose());
     if raw && (read_only || !options.is_empty()) {
         problems.add(&at.field("raw"), "a raw disk is not mounted, so it cannot be read-only or have options");
         return None;
@@ -201,6 +215,7 @@ fn read_mount(message: v1::Mount, at: &Path<'_>, problems: &mut Problems) -> Opt
         read_only,
         options: options?,
         raw,
+        format: format?,
     })
 }
 

@@ -220,9 +220,11 @@ levels! {
         ])
     }
     Mount {
-        Self { vhba: _, lun: _, partition: _, read_only: _, options, raw } => {
-            highest([RELEASE_0_3, RELEASE_0_4.when(!options.is_empty()), Vocabulary::RELEASE_0_5.when(*raw)])
-        }
+        Self { vhba: _, lun: _, partition: _, read_only: _, options, raw, format } => highest([
+            RELEASE_0_3,
+            RELEASE_0_4.when(!options.is_empty()),
+            Vocabulary::RELEASE_0_5.when(*raw || format.is_some()),
+        ])
     }
     Recovery {
         Self {

@@ -20,6 +20,7 @@ pub fn application(words: &mut Line<'_>) -> Application {
                 partition: None,
                 read_only: false,
                 raw: false,
+                format: None,
                 options: [].into(),
             },
         )

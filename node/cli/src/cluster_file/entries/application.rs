@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
-use twinrail_proto::domain::{self, Application, LunNumber, MountOption, Name};
+use twinrail_proto::domain::{self, Application, FileSystemType, LunNumber, MountOption, Name};
 use twinrail_proto::grpc::convert::{ApplicationFields, Path, Problems, read_application};
 
 use super::{is_default, strange};
@@ -23,28 +23,32 @@ pub struct Mount {
     pub options: BTreeSet<MountOption>,
     #[serde(default, skip_serializing_if = "is_default")]
     pub raw: bool,
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub format: Option<FileSystemType>,
 }
 
 pub fn read_mounts(mounts: &BTreeMap<Name, Mount>) -> BTreeMap<Name, domain::Mount> {
-    let mount = |Mount { vhba, lun, partition, read_only, options, raw }| domain::Mount {
+    let mount = |Mount { vhba, lun, partition, read_only, options, raw, format }| domain::Mount {
         vhba,
         lun,
         partition: Some(partition).filter(|it| *it > 0),
         read_only,
         options,
         raw,
+        format,
     };
     mounts.iter().map(|(name, it)| (name.clone(), mount(it.clone()))).collect()
 }
 
 pub fn write_mounts(mounts: BTreeMap<Name, domain::Mount>) -> BTreeMap<Name, Mount> {
-    let mount = |domain::Mount { vhba, lun, partition, read_only, options, raw }| Mount {
+    let mount = |domain::Mount { vhba, lun, partition, read_only, options, raw, format }| Mount {
         vhba,
         lun,
         partition: partition.unwrap_or_default(),
         read_only,
         options,
         raw,
+        format,
     };
     mounts.into_iter().map(|(name, it)| (name, mount(it))).collect()
 }

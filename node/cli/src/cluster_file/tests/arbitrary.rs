@@ -102,7 +102,8 @@ fn application() -> impl Strategy<Value = Profile> {
     let mount = (name(), lun(), of(1u8..=128), any::<bool>(), btree_set(option, 0..2));
     let mount = mount.prop_map(|(vhba, lun, partition, read_only, options)| {
         let raw = !read_only && options.is_empty() && partition.is_none();
-        Mount { vhba, lun, partition, read_only, options, raw }
+        let format = (!raw && !read_only && partition.is_none()).then(|| "xfs".parse().unwrap());
+        Mount { vhba, lun, partition, read_only, options, raw, format }
     });
     let on_loss = prop_oneof![Just(OnServerLoss::Stay), Just(OnServerLoss::Spare)];
     let labels = btree_map("[a-zA-Z0-9._-]{1,5}", "[a-z0-9.]{1,5}", 0..3);

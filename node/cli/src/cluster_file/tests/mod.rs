@@ -58,6 +58,34 @@ fn a_new_cluster_becomes_what_the_file_says_and_stays_so() {
 }
 
 #[test]
+fn adapters_get_the_only_network_and_pool_and_then_keep_them() {
+    let text = r#"
+        lan.prod = {}
+        san.array = {}
+        pool.macs.mac_range = ["025457000000-0254570000ff"]
+        pool.wwns.wwn_range = ["5001438000000000-50014380000000ff"]
+        template.db = { mode = "updating", vnic.eth0 = {}, vhba.hba0 = {} }
+        profile.db = { template = "db", vnic.eth0.mac = "02:00:00:00:00:01" }
+        profile.web = { vnic.eth0 = {}, vnic.eth1.mac = "02:00:00:00:00:02", vhba.hba0 = {} }
+    "#;
+    let completed = |text: &str, fake: &Fake| {
+        let mut file = read(text);
+        let problems = super::defaults::complete(&mut file, &fake.present.describe().unwrap());
+        if problems.is_empty() { Ok(file) } else { Err(problems) }
+    };
+    let mut fake = Fake::new(&["d1"]);
+    let file = completed(text, &fake).unwrap();
+    let written = write(&file);
+    let counts = ["lan = ", "mac_pool = ", "san = ", "wwn_pool = "].map(|key| written.matches(key).count());
+    assert_eq!(counts, [3, 2, 2, 2], "{written}");
+    fake.run(&planned(&file, &fake));
+    fake.run(&planned(&read("lan.other = {}\npool.more.mac_range = ['025458000000-0254580000ff']"), &fake));
+    assert_eq!(changes(&planned(&completed(text, &fake).unwrap(), &fake)), []);
+    let expected = "profile new: vnic.eth0.lan: this key is required, because there are several: other, prod";
+    assert_eq!(completed("profile.new.vnic.eth0 = {}", &fake).unwrap_err(), [expected]);
+}
+
+#[test]
 fn descriptions_are_created_changed_and_removed() {
     let with_description = |text: &str| -> String {
         let line = |line: &str| match line.starts_with('[') {

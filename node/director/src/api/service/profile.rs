@@ -68,10 +68,11 @@ impl v1::profile_service_server::ProfileService for Api {
             validate_only,
         } = request;
         let head = head.change(request_id, validate_only);
+        let profile = self.with_defaults(head.head(), profile).await?;
         let (name, server, spec) = checked(|problems| {
             let server = parse_optional_reference(ResourceKind::Server, &server, &Path::Root("server"), problems);
             let name = parse_name(&profile_id, &Path::Root("profile_id"), problems);
-            let spec = read_profile(profile.unwrap_or_default(), &Path::Root("profile"), problems);
+            let spec = read_profile(profile, &Path::Root("profile"), problems);
             let (macs, wwns) = (Path::Root("template_macs"), Path::Root("template_wwns"));
             let template_macs = read_map(template_macs, &macs, problems, |mac, at, it| it.check(at, mac.parse()));
             let template_wwns = read_map(template_wwns, &wwns, problems, |wwns, at, problems| {

@@ -1,0 +1,31 @@
+//! schemathesis generates requests from `/openapi.json`. None may crash a director, cause an internal error, or get a
+//! response outside the schema.
+
+use std::process::Command;
+
+use anyhow::Result;
+use twinrail_lab::{Layout, shell};
+
+use crate::harness::for_sites_in;
+use crate::manual::SOURCE;
+
+#[test]
+#[ignore = "it downloads schemathesis, and sends thousands of requests: `make test-long` runs it"]
+fn schemathesis_finds_no_fault() -> Result<()> {
+    let program = shell::run(&mut Command::new(format!("{SOURCE}/chaos-tests/scripts/schemathesis")))?;
+    for_sites_in(Layout::one_director(1), |lab, cli, array| {
+        twinrail_lab::web::Site::create(cli, array, "shop")?.format()?;
+        cli.run("profile deploy shop --server s1")?;
+        let (directory, endpoint) = (lab.run_dir().display(), lab.endpoint("d1")?);
+        let config = format!("{SOURCE}/chaos-tests/tests/lab/schemathesis.toml");
+        let run = format!("{} --config-file {config} run {endpoint}/openapi.json", program.trim());
+        println!(
+            "{}",
+            lab.script(
+                "d1",
+                &format!("cd {directory}; no_proxy='*' {run} > schemathesis.log && tail -n 20 schemathesis.log")
+            )?
+        );
+        cli.run("cluster show").map(drop)
+    })
+}

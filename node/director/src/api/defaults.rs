@@ -1,0 +1,97 @@
+//! An adapter that names no LAN, SAN or pool gets the only one that the cluster has.
+
+use std::any::Any;
+
+use tonic::Status;
+use twinrail_proto::domain::{Name, PoolRanges, ResourceKind};
+use twinrail_proto::grpc::convert::reference;
+use twinrail_proto::grpc::v1::{self, vhba::WwnSource, vnic::MacSource};
+use twinrail_raft_store::state::State;
+
+use super::Api;
+use super::call::Head;
+
+/// Resource names. Each is empty unless the cluster has exactly one resource of its kind.
+struct Defaults {
+    lan: String,
+    san: String,
+    mac_pool: String,
+    wwn_pool: String,
+}
+
+impl Api {
+    /// Completes a profile, a template or an adapter, and leaves other messages alone.
+    pub(super) async fn with_defaults<M: Any + Default>(&self, head: &Head, message: Option<M>) -> Result<M, Status> {
+        let mut message = message.unwrap_or_default();
+        // A complete request needs no read with the quorum.
+        if omits_reference(&message) {
+            Defaults::of(&*self.read(head, false).await?).complete(&mut message);
+        }
+        Ok(message)
+    }
+}
+
+fn omits_reference(message: &dyn Any) -> bool {
+    if let Some(profile) = message.downcast_ref::<v1::Profile>() {
+        profile.vnics.values().any(|vnic| omits_reference(vnic))
+            || profile.vhbas.values().any(|vhba| omits_reference(vhba))
+    } else if let Some(template) = message.downcast_ref::<v1::Template>() {
+        template.vnics.values().any(|vnic| vnic.lan.is_empty() || vnic.mac_pool.is_empty())
+            || template.vhbas.values().any(|vhba| vhba.san.is_empty() || vhba.wwn_pool.is_empty())
+    } else if let Some(vnic) = message.downcast_ref::<v1::Vnic>() {
+        vnic.lan.is_empty() || vnic.mac_source.is_none()
+    } else {
+        message.downcast_ref::<v1::Vhba>().is_some_and(|vhba| vhba.san.is_empty() || vhba.wwn_source.is_none())
+    }
+}
+
+impl Defaults {
+    fn of(state: &State) -> Self {
+        let pool = |holds: fn(&PoolRanges) -> bool| {
+            let pools = state.pools().iter().filter(|(_, pool)| holds(&pool.value.ranges));
+            only(ResourceKind::Pool, pools.map(|(name, _)| name))
+        };
+        Self {
+            lan: only(ResourceKind::Lan, state.lans().keys()),
+            san: only(ResourceKind::San, state.sans().keys()),
+            mac_pool: pool(|ranges| matches!(ranges, PoolRanges::Mac(_))),
+            wwn_pool: pool(|ranges| matches!(ranges, PoolRanges::Wwn(_))),
+        }
+    }
+
+    fn complete(&self, message: &mut dyn Any) {
+        if let Some(profile) = message.downcast_mut::<v1::Profile>() {
+            profile.vnics.values_mut().for_each(|vnic| self.complete(vnic));
+            profile.vhbas.values_mut().for_each(|vhba| self.complete(vhba));
+        } else if let Some(template) = message.downcast_mut::<v1::Template>() {
+            for vnic in template.vnics.values_mut() {
+                fill(&mut vnic.lan, &self.lan);
+                fill(&mut vnic.mac_pool, &self.mac_pool);
+            }
+            for vhba in template.vhbas.values_mut() {
+                fill(&mut vhba.san, &self.san);
+                fill(&mut vhba.wwn_pool, &self.wwn_pool);
+            }
+        } else if let Some(vnic) = message.downcast_mut::<v1::Vnic>() {
+            fill(&mut vnic.lan, &self.lan);
+            if !self.mac_pool.is_empty() {
+                vnic.mac_source.get_or_insert_with(|| MacSource::MacPool(self.mac_pool.clone()));
+            }
+        } else if let Some(vhba) = message.downcast_mut::<v1::Vhba>() {
+            fill(&mut vhba.san, &self.san);
+            if !self.wwn_pool.is_empty() {
+                vhba.wwn_source.get_or_insert_with(|| WwnSource::WwnPool(self.wwn_pool.clone()));
+            }
+        }
+    }
+}
+
+fn only<'a>(kind: ResourceKind, mut names: impl Iterator<Item = &'a Name>) -> String {
+    reference(kind, names.next().filter(|_| names.next().is_none()))
+}
+
+fn fill(field: &mut String, default: &str) {
+    if field.is_empty() {
+        field.push_str(default);
+    }
+}
