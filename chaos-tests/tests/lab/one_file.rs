@@ -52,6 +52,9 @@ fn a_file_formats_and_deploys_once_and_does_not_undo_a_takeover() -> Result<()> 
         site.wait_for_starts(lab, &["s1"])?;
         is_refused(apply(lab, &cli, "[lan.other]", "--prune"), "profile shop is deployed")?;
         ensure!(complete(lab, &cli, "vnic show sh")? == "shop/www", "the shell does not know the vNIC");
+        ensure!(cli.run("profile logs shop")?.contains("formatting the blank LUN 1"), "the format is not logged");
+        let plan = cli.run("profile update shop --mount data,vhba=hba0,lun=3,format=ext4 --dry-run")?;
+        ensure!(plan.contains("formats LUN 3 with ext4 if it is blank"), "{plan}");
         only_blank_luns_are_formatted(&cli, &mut array)?;
 
         // None of these changes may restart the service.
@@ -70,10 +73,10 @@ fn a_file_formats_and_deploys_once_and_does_not_undo_a_takeover() -> Result<()> 
         ensure!(cli.run("profile deploy shop --to s1 --if-needed")?.contains("already deployed on server 's2'"));
 
         // The array has lost the volume, and presents a blank one under its name.
-        cli.run("profile undeploy shop")?;
+        cli.run_all(["profile undeploy shop", "server update s2 --no-spare"])?;
         site.check_disk()?;
         shell::run(Command::new("fallocate").args(["--punch-hole", "--length=16M"]).arg(&site.medium))?;
-        cli.must_fail("profile deploy shop --to s2", "is blank")?;
+        cli.must_fail("profile deploy shop --to s2", "is blank, but mount data has used")?;
         ensure!(std::fs::read(&site.medium)?.iter().all(|byte| *byte == 0), "a known volume was formatted");
         Ok(())
     })

@@ -56,7 +56,9 @@ fn add(command: Command, &(name, negation, value): &Negation) -> Command {
     let id = option.get_id().clone();
     let excludes = |other: &&Arg| command.get_arg_conflicts_with(other).contains(&option);
     let rivals = command.get_arguments().filter(excludes).chain(command.get_arg_conflicts_with(option));
+    let groups = command.get_groups().filter(|group| group.get_args().any(|member| *member == id));
     let flag = Arg::new(negation)
+        .groups(groups.map(|group| group.get_id().clone()))
         .long(negation)
         .action(ArgAction::SetTrue)
         .help(format!("Switch --{name} off"))

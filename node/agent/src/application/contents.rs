@@ -13,6 +13,10 @@ use super::command::tool;
 const TIMEOUT: Duration = Duration::from_secs(600);
 /// The number of bytes at each end of a disk that must be zero. Known formats have their signatures there.
 const BLANK_BYTES: u64 = 1 << 20;
+/// Includes the usual start of a partition, and the first backup superblock of ext4.
+const SEARCHED_START: u64 = 256 << 20;
+/// The number of equal parts at whose borders the rest of a disk is searched.
+const SEARCHED_PARTS: u64 = 64;
 
 #[derive(Debug, PartialEq)]
 pub struct FileSystem {
@@ -54,24 +58,47 @@ async fn drop_cache(device: &Path, label: &str) -> Result<(), Problem> {
 
 /// Fails unless both ends of the device can be read. Returns whether they are all zeros.
 pub async fn is_blank(device: &Path, label: &str) -> Result<bool, Problem> {
+    let size = size(device, label).await?;
+    let mut is_blank = true;
+    for offset in [0, size.saturating_sub(BLANK_BYTES)] {
+        is_blank &= is_zero(device, label, offset, size.min(BLANK_BYTES)).await?;
+    }
+    Ok(is_blank)
+}
+
+/// Fails if a disk with blank ends has data elsewhere, as a file system does after its start was overwritten.
+pub async fn search_for_remains(device: &Path, label: &str) -> Result<(), Problem> {
+    let size = size(device, label).await?;
+    let borders = (1..SEARCHED_PARTS).map(|part| size / SEARCHED_PARTS * part).filter(|at| *at > SEARCHED_START);
+    let samples = borders.map(|border| (border - BLANK_BYTES / 2, BLANK_BYTES));
+    for (offset, length) in [(0, size.min(SEARCHED_START))].into_iter().chain(samples) {
+        if !is_zero(device, label, offset, length).await? {
+            let text = format!(
+                "{label} has no signature, but holds data, perhaps a damaged file system; check the LUN mapping. If \
+                 the data are of no use, format it on the server"
+            );
+            return Err(problem(Reason::DiskHasOtherData, text));
+        }
+    }
+    Ok(())
+}
+
+async fn size(device: &Path, label: &str) -> Result<u64, Problem> {
     let size = match device.metadata() {
         Ok(metadata) if metadata.is_file() => Ok(metadata.len().to_string()),
         _ => run(Command::new("blockdev").arg("--getsize64").arg(device)).await,
     };
-    let size: u64 = size.and_then(|text| text.parse().map_err(|_| text)).map_err(|cause| unreadable(label, &cause))?;
-    let mut is_blank = true;
-    for offset in [0, size.saturating_sub(BLANK_BYTES)] {
-        let mut compare = Command::new("cmp");
-        compare.arg(format!("--bytes={}", size.min(BLANK_BYTES))).arg(format!("--ignore-initial={offset}:0"));
-        match run(compare.arg(device).arg("/dev/zero")).await {
-            Ok(_) => {}
-            Err(cause) if cause.contains("(exit status: 1)") => is_blank = false,
-            Err(cause) => {
-                return Err(unreadable(label, cause.split_once("): cmp: ").map_or(&cause, |(_, error)| error)));
-            }
-        }
+    size.and_then(|text| text.parse().map_err(|_| text)).map_err(|cause| unreadable(label, &cause))
+}
+
+async fn is_zero(device: &Path, label: &str, offset: u64, length: u64) -> Result<bool, Problem> {
+    let mut compare = Command::new("cmp");
+    compare.arg(format!("--bytes={length}")).arg(format!("--ignore-initial={offset}:0"));
+    match run(compare.arg(device).arg("/dev/zero")).await {
+        Ok(_) => Ok(true),
+        Err(cause) if cause.contains("(exit status: 1)") => Ok(false),
+        Err(cause) => Err(unreadable(label, cause.split_once("): cmp: ").map_or(&cause, |(_, error)| error))),
     }
-    Ok(is_blank)
 }
 
 async fn identify(device: &Path, label: &str) -> Result<FileSystem, Problem> {
@@ -130,6 +157,25 @@ mod tests {
         image.as_file().set_len(4 << 20).unwrap();
         run(Command::new("sh").args(["-ec", script]).arg(image.path())).await.unwrap();
         identify(image.path(), "LUN 1").await
+    }
+
+    #[tokio::test]
+    async fn the_remains_of_a_file_system_are_found() {
+        let erase_ends = "fallocate --punch-hole --length=1M $0; fallocate --punch-hole --offset=1023M --length=1M $0";
+        for (script, has_remains) in [
+            ("true", false),
+            ("mkfs.ext4 -q $0", true),
+            ("mkfs.ext4 -q -E offset=1048576 $0 64M", true),
+            ("echo data | dd of=$0 bs=1M seek=5 conv=notrunc", true),
+            ("echo data | dd of=$0 bs=1M seek=768 conv=notrunc", true),
+        ] {
+            let image = tempfile::NamedTempFile::new().unwrap();
+            image.as_file().set_len(1 << 30).unwrap();
+            run(Command::new("sh").args(["-ec", &format!("{script}; {erase_ends}")]).arg(image.path())).await.unwrap();
+            assert_eq!(is_blank(image.path(), "LUN 1").await, Ok(true), "{script}");
+            let found = search_for_remains(image.path(), "LUN 1").await.err().map(|problem| problem.reason());
+            assert_eq!(found, has_remains.then_some(Reason::DiskHasOtherData), "{script}");
+        }
     }
 
     #[tokio::test]

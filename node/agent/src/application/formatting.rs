@@ -14,6 +14,7 @@ use twinrail_proto::grpc::v1::{Problem, Reason};
 
 use super::command::tool;
 use super::contents;
+use super::logbook::Logbook;
 use super::mounts::cluster_name;
 use super::plan::{Devices, Granted, Plan};
 
@@ -33,6 +34,7 @@ pub async fn format_blank_disks(
     plan: &Plan,
     devices: &Devices,
     granted: &Granted,
+    logbook: &Logbook,
     is_mounted: impl Fn(&Name) -> bool,
 ) -> Result<Option<Unclaimed>, Problem> {
     for (mount, &kind) in &plan.formats {
@@ -55,6 +57,8 @@ pub async fn format_blank_disks(
             let disks = granted.claims.disks.iter().cloned().chain([claim]).collect();
             return Ok(Some(Unclaimed { disks, refusal }));
         }
+        contents::search_for_remains(&node.path, &label).await?;
+        logbook.note(format!("formatting the blank {label} with {kind}"));
         tracing::info!(%mount, %kind, "formatting the blank {label}");
         let failed = |cause| problem(Reason::MountFailed, format!("cannot format {label}: {cause}"));
         tool(&mut command(kind, &node.path), "", TIMEOUT).await.map_err(failed)?;

@@ -357,12 +357,12 @@ impl Performer {
         volumes::check_luns(plan, devices, recorded.unwrap_or_default()).await?;
         if let Some(granted) = granted
             && let Some(Unclaimed { disks, refusal }) =
-                format_blank_disks(plan, devices, granted, |mount| self.setup.has_mount(mount)).await?
+                format_blank_disks(plan, devices, granted, &self.logbook, |mount| self.setup.has_mount(mount)).await?
         {
             self.findings.disks = Some(disks);
             return refusal.map_or(Ok(Outcome::AwaitsClaim), Err);
         }
-        let mounts = self.setup.examine(plan, devices, &self.mount_directory()).await?;
+        let mounts = self.setup.examine(plan, devices, recorded.unwrap_or_default(), &self.mount_directory()).await?;
         if let Some(granted) = granted {
             let new = recorded.map(|recorded| volumes::unrecorded(&mounts, recorded)).transpose()?.unwrap_or_default();
             self.findings.disks = (mounts.len() == plan.mounts.len()).then(|| writers::claims(&mounts));

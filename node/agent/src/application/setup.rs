@@ -15,7 +15,7 @@ use twinrail_common::status::reason::problem;
 use twinrail_datapath::interface_index;
 use twinrail_failover::Moment;
 use twinrail_failover::application::Record;
-use twinrail_proto::domain::{MountSource, Name};
+use twinrail_proto::domain::{MountSource, Name, Volume};
 use twinrail_proto::grpc::v1::{Problem, Reason};
 
 use super::address_keeper::AddressKeeper;
@@ -213,6 +213,7 @@ impl Setup {
         &mut self,
         plan: &Plan,
         devices: &Devices,
+        recorded: &[Volume],
         directory: &Path,
     ) -> Result<BTreeMap<Name, Mounted>, Problem> {
         let mut examined = BTreeMap::new();
@@ -223,7 +224,9 @@ impl Setup {
                     *adopted = Mounted::examine(disk.clone(), node, adopted.path.clone()).await?;
                     adopted.clone()
                 }
-                (None, Some(node)) => Mounted::examine(disk.clone(), node, directory.join(name.as_str())).await?,
+                (None, Some(node)) => Mounted::examine(disk.clone(), node, directory.join(name.as_str()))
+                    .await
+                    .map_err(|cause| super::volumes::explain_blank(cause, name, disk, recorded))?,
                 _ => continue,
             };
             examined.insert(name.clone(), mounted);

@@ -20,7 +20,8 @@ const SURVEY_EVERY: Duration = Duration::from_secs(5);
 pub async fn keep_surveying(shared: Arc<Shared>) {
     loop {
         let definitions = shared.catalog.current();
-        let errors = definitions.errors.iter().map(|error| problem(Reason::ApplicationUnusable, error.clone()));
+        let errors =
+            definitions.errors.iter().map(|error| problem(Reason::ApplicationUnusable, without_excerpt(error)));
         shared.set_problems(".drop-ins", errors.collect());
         let mut found = BTreeMap::new();
         for application in definitions.iter() {
@@ -71,6 +72,12 @@ async fn check_unit(application: &ApplicationConfig) -> Result<Option<String>, S
     let user = properties.get("User");
     let is_fixed = application.is_exclusive() && properties.get("DynamicUser") != "yes";
     Ok((is_fixed && !user.is_empty()).then(|| user.to_owned()))
+}
+
+/// A problem's text is one line, so it cannot show the parser's excerpt of the file.
+fn without_excerpt(error: &str) -> String {
+    let is_excerpt = |line: &str| line.trim_start_matches(|c: char| c == ' ' || c.is_ascii_digit()).starts_with('|');
+    error.lines().filter(|line| !is_excerpt(line)).map(|line| line.trim_end_matches(':')).collect::<Vec<_>>().join(": ")
 }
 
 #[cfg(test)]

@@ -79,6 +79,19 @@ pub fn kept_luns(
         .collect()
 }
 
+/// A blank disk is not the recorded volume, even if the array gives it the same name.
+pub fn explain_blank(cause: Problem, mount: &Name, disk: &Disk, recorded: &[Volume]) -> Problem {
+    let is_blank = cause.reason() == Reason::NoFileSystem && !disk.is_raw;
+    let Some(name) = name_of(disk.source(), recorded).filter(|_| is_blank) else { return cause };
+    let text = format!(
+        "LUN {} is blank, but mount {mount} has used the volume {}. Map or restore that volume. To begin again without \
+         its data, run `twinrail profile accept-volume`, and format the LUN on the server",
+        disk.lun,
+        describe(name)
+    );
+    problem(Reason::VolumeChanged, text)
+}
+
 fn name_of(source: MountSource, recorded: &[Volume]) -> Option<&str> {
     recorded.iter().find(|volume| volume.source == source)?.name.as_deref()
 }
