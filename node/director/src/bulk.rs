@@ -4,9 +4,13 @@
 //! would wait there behind the TLS handshakes of all servers. The kernel instead shares the CPUs between the runtimes.
 
 use std::io;
+use std::time::Duration;
 
 use tokio::runtime::{Builder, Handle, Runtime};
 use twinrail_datapath::Priority;
+
+/// A blocking call that takes longer is abandoned.
+const STOPS_WITHIN: Duration = Duration::from_secs(2);
 
 pub(crate) struct Bulk {
     /// Taken when it is dropped.
@@ -22,9 +26,11 @@ impl Bulk {
     }
 }
 
-/// It is dropped in a task of the main runtime, which must not wait.
+/// Waits until the tasks are dropped. They refer to the datapath, which removes its devices when the last one has gone.
 impl Drop for Bulk {
     fn drop(&mut self) {
-        self.runtime.take().into_iter().for_each(Runtime::shutdown_background);
+        let Some(runtime) = self.runtime.take() else { return };
+        // tokio refuses to wait on a thread of the main runtime.
+        _ = std::thread::spawn(|| runtime.shutdown_timeout(STOPS_WITHIN)).join();
     }
 }
