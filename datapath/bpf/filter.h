@@ -138,6 +138,11 @@ static __always_inline enum cause check_sources(struct filter *filter, struct sc
 	struct packet *packet = &scratch->packet;
 	if (packet->flags & FROM_ROUTER)
 		return ROUTER_MESSAGE;
+	// The parser has left the ARP header in `bytes`.
+	__u64 sender_mac = 0;
+	__builtin_memcpy(&sender_mac, &packet->bytes[8], ETH_ALEN);
+	if (scratch->type == bpf_htons(ETH_P_ARP) && sender_mac != scratch->source_mac)
+		return WRONG_ADDRESS;
 	bool has_no_source = !packet->version || (packet->flags & MAY_LACK_SOURCE && !(packet->source[0] | packet->source[1]));
 	if (!has_no_source && !is_own(filter, scratch, packet->source))
 		return WRONG_ADDRESS;

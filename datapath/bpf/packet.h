@@ -145,6 +145,8 @@ static __always_inline bool parse_icmpv4_or_igmp(struct __sk_buff *skb, struct p
 	__u32 type = packet->bytes[0];
 	if (packet->protocol == IPPROTO_ICMP ? type == 5 || type == 9 : type == 0x11)
 		packet->flags = FROM_ROUTER;
+	if (packet->protocol == IPPROTO_ICMP && (type == 3 || type == 11 || type == 12))
+		packet->flags = ESTABLISHED;
 	if (packet->protocol == IPPROTO_IGMP && is_group_message(packet))
 		packet->flags |= LINK_CONTROL | MAY_LACK_SOURCE;
 	return true;
@@ -159,6 +161,8 @@ static __always_inline bool parse_icmpv6(struct __sk_buff *skb, struct packet *p
 	bool is_mld = (type >= 130 && type <= 132) || type == 143;
 	if (is_discovery && packet->is_fragmented)
 		return false;
+	if (type >= 1 && type <= 4)
+		packet->flags = ESTABLISHED;
 	if (type == 130 || type == 134 || type == 137)
 		packet->flags = FROM_ROUTER;
 	if (is_discovery ? packet->hops == 255 : is_mld && is_group_message(packet))
@@ -183,7 +187,13 @@ static __always_inline bool parse_transport(struct __sk_buff *skb, struct packet
 		return parse_ports(skb, packet);
 	if (packet->version == 4 && (protocol == IPPROTO_ICMP || protocol == IPPROTO_IGMP))
 		return parse_icmpv4_or_igmp(skb, packet);
-	return packet->version == 6 && protocol == ICMPV6 ? parse_icmpv6(skb, packet) : true;
+	if (packet->version == 6 && protocol == ICMPV6)
+		return parse_icmpv6(skb, packet);
+	bool is_link_local = packet->version == 6 && (packet->source[0] & 0xc0ff) == 0x80fe;
+	bool is_opaque = protocol == 51 || protocol == 135 || protocol == 139 || protocol == 140 || protocol >= 146;
+	if (is_link_local && packet->hops == 255 && is_opaque)
+		packet->flags = FROM_ROUTER;
+	return true;
 }
 
 // `type` is in network byte order. The frame's outer tag is beside it, so a further tag is an unknown type.

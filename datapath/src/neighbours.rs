@@ -61,13 +61,20 @@ pub fn probe_address(device: &str, address: IpAddr) -> io::Result<Option<MacByte
     Ok(None)
 }
 
-/// The frame's source, if it is an ARP packet from the address or a neighbour advertisement for it.
+/// The frame's source, if the frame claims the address. So does another host's probe for it (RFC 5227, 2.1.1, and
+/// RFC 4862, 5.4.3).
 fn owner_in(frame: &[u8], address: IpAddr) -> Option<MacBytes> {
     let (header, packet) = frame.split_at_checked(14)?;
     let is_owner = match address {
-        IpAddr::V4(address) => header[12..] == ARP.to_be_bytes() && *packet.get(14..18)? == address.octets(),
+        IpAddr::V4(address) => {
+            let sender = packet.get(14..18)?;
+            let claimed = if *sender == [0; 4] { packet.get(24..28)? } else { sender };
+            header[12..] == ARP.to_be_bytes() && *claimed == address.octets()
+        }
         IpAddr::V6(address) => {
-            *packet.get(48..64)? == address.octets() && packet[6] == ICMPV6 && packet[40] == ADVERTISEMENT
+            let target = packet.get(48..64)?;
+            let is_probe = packet[40] == SOLICITATION && packet[8..24] == [0; 16];
+            *target == address.octets() && packet[6] == ICMPV6 && (packet[40] == ADVERTISEMENT || is_probe)
         }
     };
     header[6..12].try_into().ok().filter(|_| is_owner)
@@ -104,4 +111,27 @@ fn multicast_icmp(mac: MacBytes, source: Ipv6Addr, group: Ipv6Addr, mut icmp: Ve
 
 fn ethernet(to: MacBytes, from: MacBytes, ether_type: u16) -> Head {
     Head::EMPTY.with(&OffloadHeader::PLAIN.encode()).with(&to).with(&from).with(&ether_type.to_be_bytes())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn announcements_and_probes_claim_an_address_but_questions_do_not() {
+        let mac = [2, 0, 0, 0, 0, 1];
+        let ipv4 = Ipv4Addr::new(10, 0, 0, 5);
+        let ipv6 = Ipv6Addr::new(0x2001, 0xdb8, 0, 0, 0, 0, 0, 5);
+        for (frame, address, is_claimed) in [
+            (arp_request(mac, ipv4, ipv4), ipv4.into(), true),
+            (arp_request(mac, Ipv4Addr::UNSPECIFIED, ipv4), ipv4.into(), true),
+            (arp_request(mac, Ipv4Addr::new(10, 0, 0, 6), ipv4), ipv4.into(), false),
+            (advertisement(mac, ipv6), ipv6.into(), true),
+            (solicitation(mac, ipv6), ipv6.into(), true),
+            (solicitation(mac, ipv6), Ipv6Addr::LOCALHOST.into(), false),
+        ] {
+            let frame = &frame.bytes()[OffloadHeader::PLAIN.encode().len()..];
+            assert_eq!(owner_in(frame, address), is_claimed.then_some(mac), "{frame:02x?}");
+        }
+    }
 }

@@ -138,6 +138,9 @@ fn check_sources(sources: &[Prefix], mac: MacBytes, packet: &Packet) -> Result<(
     if packet.is_from_router {
         return Err(Cause::RouterMessage);
     }
+    if packet.sender_mac.is_some_and(|sender| sender != mac) {
+        return Err(Cause::WrongAddress);
+    }
     let is_own = |address: IpAddr| address == link_local(mac) || sources.iter().any(|prefix| prefix.contains(address));
     let source = packet.source.filter(|source| !(packet.may_lack_source && source.is_unspecified()));
     if source.into_iter().chain(packet.target).all(is_own) { Ok(()) } else { Err(Cause::WrongAddress) }

@@ -26,6 +26,10 @@ const FRAGMENT: u8 = 44;
 const DESTINATION_OPTIONS: u8 = 60;
 const MAX_EXTENSIONS: usize = 4;
 
+/// AH, Mobility, HIP and Shim6, and the numbers from which on unknown headers may be assigned.
+const OPAQUE_HEADERS: [u8; 4] = [51, 135, 139, 140];
+const FIRST_UNASSIGNED: u8 = 146;
+
 const TCP_HEADER: usize = 20;
 const RST_OR_ACK: u8 = 0x14;
 
@@ -36,6 +40,8 @@ pub(super) struct Packet {
     pub destination: Option<IpAddr>,
     /// The address for which a neighbour advertisement speaks.
     pub target: Option<IpAddr>,
+    /// The MAC to which an ARP packet directs its source address.
+    pub sender_mac: Option<[u8; 6]>,
     pub protocol: u8,
     pub source_port: u16,
     pub destination_port: u16,
@@ -47,6 +53,7 @@ pub(super) struct Packet {
     /// A host sends it before it has an address.
     pub may_lack_source: bool,
     pub is_later_fragment: bool,
+    /// It answers earlier packets: a TCP segment with ACK or RST, or an ICMP error.
     pub is_established: bool,
     /// The verdict depends only on this many bytes after the type.
     pub inspected: usize,
@@ -80,7 +87,15 @@ impl Packet {
     fn arp(bytes: &[u8]) -> Option<Self> {
         let header = bytes.first_chunk::<28>().filter(|header| header.starts_with(&ARP_FORMAT))?;
         let source = Some(address::<4>(header, 14));
-        Some(Self { source, is_link_control: true, may_lack_source: true, inspected: header.len(), ..Self::default() })
+        let sender_mac = header[8..].first_chunk().copied();
+        Some(Self {
+            source,
+            sender_mac,
+            is_link_control: true,
+            may_lack_source: true,
+            inspected: header.len(),
+            ..Self::default()
+        })
     }
 
     fn read_ipv4<'a>(&mut self, bytes: &'a [u8]) -> Option<Transport<'a>> {
@@ -138,7 +153,13 @@ impl Packet {
             AccessRule::TCP | AccessRule::UDP | AccessRule::SCTP => self.read_ports(transport.bytes, is_ipv4),
             AccessRule::ICMP | IGMP if is_ipv4 => self.read_icmpv4_or_igmp(transport),
             AccessRule::ICMPV6 if !is_ipv4 => self.read_icmpv6(transport),
-            _ => Some(()),
+            protocol => {
+                // RFC 7113, section 3: such a header may hide a router advertisement.
+                let is_link_local = matches!(self.source, Some(IpAddr::V6(source)) if source.is_unicast_link_local());
+                let is_opaque = OPAQUE_HEADERS.contains(&protocol) || protocol >= FIRST_UNASSIGNED;
+                self.is_from_router = is_link_local && transport.hops == 255 && is_opaque;
+                Some(())
+            }
         }
     }
 
@@ -161,11 +182,14 @@ impl Packet {
     fn read_icmpv4_or_igmp(&mut self, transport: &Transport<'_>) -> Option<()> {
         const REDIRECT: u8 = 5;
         const ROUTER_ADVERTISEMENT: u8 = 9;
+        /// Destination unreachable, time exceeded, and parameter problem.
+        const ERRORS: [u8; 3] = [3, 11, 12];
         const IGMP_QUERY: u8 = 0x11;
         let kind = transport.bytes.first_chunk::<8>()?[0];
         let is_igmp = self.protocol == IGMP;
         self.is_from_router =
             if is_igmp { kind == IGMP_QUERY } else { [REDIRECT, ROUTER_ADVERTISEMENT].contains(&kind) };
+        self.is_established = !is_igmp && ERRORS.contains(&kind);
         self.is_link_control = is_igmp && self.is_group_message(transport);
         self.may_lack_source = self.is_link_control;
         self.inspected += 1;
@@ -189,6 +213,7 @@ impl Packet {
         if is_discovery && transport.is_fragmented {
             return None;
         }
+        self.is_established = (1..=4).contains(&kind);
         self.is_from_router = [MLD_QUERY, ROUTER_ADVERTISEMENT, REDIRECT].contains(&kind);
         self.is_link_control = is_discovery && transport.hops == 255 || is_mld && self.is_group_message(transport);
         self.may_lack_source = self.is_link_control && kind != NEIGHBOUR_ADVERTISEMENT;

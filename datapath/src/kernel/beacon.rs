@@ -100,6 +100,10 @@ pub fn beacon_group(cluster: ClusterTag) -> Ipv4Addr {
     Ipv4Addr::new(239, 255, 74, cluster.0 as u8)
 }
 
+pub fn beacon_group_v6(cluster: ClusterTag) -> Ipv6Addr {
+    Ipv6Addr::new(0xff12, 0, 0, 0, 0, 0, 0x7405, u16::from(cluster.0 as u8))
+}
+
 /// Where the group cannot be joined, its beacons do not come, and the server asks for unicast.
 fn open(role: Role, own: IpAddr, cluster: ClusterTag) -> std::io::Result<(UdpSocket, SocketAddr)> {
     let socket = UdpSocket::bind((own, 0))?;
@@ -115,7 +119,7 @@ fn open(role: Role, own: IpAddr, cluster: ClusterTag) -> std::io::Result<(UdpSoc
             SocketAddr::from((group, TUNNEL_PORT))
         }
         IpAddr::V6(_) => {
-            let group = Ipv6Addr::new(0xff12, 0, 0, 0, 0, 0, 0x7405, u16::from(cluster.0 as u8));
+            let group = beacon_group_v6(cluster);
             let device = interface_index(&device_of_address(own)?.unwrap_or_default())? as u32;
             socket.set_multicast_loop_v6(false)?;
             if role == Role::Server {

@@ -36,11 +36,11 @@ use twinrail_datapath_sys::{create_tunnel, device_of_address, interface_index, m
 use twinrail_proto::domain::{AdapterId, Rail, RailAddresses};
 use twinrail_proto::rail::TUNNEL_PORT;
 
-pub use beacon::beacon_group;
 pub(crate) use beacon::{
     Beacon, BeaconSockets, FIRST_BEACON, LATELY, MISSED_BEACONS, SERVER_BEACON_INTERVAL, SHORTEST_BEACON_INTERVAL,
     beacon_interval, unicast_interval,
 };
+pub use beacon::{beacon_group, beacon_group_v6};
 #[cfg(test)]
 pub(crate) use cells::CAUSES;
 pub(crate) use cells::{Cell, Cells};
@@ -258,6 +258,11 @@ fn set_up(role: Role, recording: bool, protected: Option<&RailsConfig>) -> Resul
     let attached = Attached::new(loaded, mtus);
     lock(&attached).attach(HEAR, tunnel, PRIORITY + 1).and_then(|()| set_link_up(tunnel)).map_err(failed)?;
     Ok(Tunnel { attached, device: tunnel, esp })
+}
+
+/// Whether this kernel accepts the programs of both roles. They are attached to nothing.
+pub fn try_programs() -> Result<(), KernelError> {
+    [Role::Director, Role::Server].into_iter().try_for_each(|role| load(role, 0, false).map(drop))
 }
 
 fn load(role: Role, tunnel: i32, recording: bool) -> Result<Ebpf, KernelError> {

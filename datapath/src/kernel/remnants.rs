@@ -68,11 +68,12 @@ impl Claim {
     }
 }
 
-/// Removes the devices, programs and qdiscs that a director or an agent has left in this network namespace, and returns how many
-/// vNICs there were. Fails while that process runs.
+/// Removes the devices, programs and qdiscs that a director or an agent has left in this network namespace, and restores the
+/// host's settings. Returns how many vNICs there were. Fails while that process runs.
 pub fn remove_remnants(role: Role) -> Result<usize, KernelError> {
     let claim = Claim::take(role, false)?;
     remove_abandoned_qdiscs();
+    crate::host_settings::restore();
     if role == Role::Server {
         vm_taps().into_values().try_for_each(remove_link).map_err(KernelError::Remove)?;
     }

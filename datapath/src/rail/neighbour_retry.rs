@@ -9,11 +9,15 @@ use twinrail_proto::domain::Rail;
 
 use super::RailKind;
 use crate::config::RailsConfig;
+use crate::host_settings;
 use crate::periodic::Periodic;
 
 /// How long the kernel waits before it asks again for a neighbour's link address, in ms. Its default is a second, and a
 /// first request that is lost while a rail returns would keep the path down for that long.
 const RETRY_MS: u32 = 20;
+/// The number of unanswered requests after which a known neighbour is given up. With the short interval, the default of
+/// 3 would drop it after 60 ms instead of 3 s, and ARP pauses for longer than that while a subnet manager takes over.
+const UNICAST_REQUESTS: u32 = 150;
 const CHECK_EVERY: Duration = Duration::from_secs(5);
 
 /// Sets the interval before it returns. A rail that recovers slowly is not worth a failed start, so errors are logged.
@@ -37,13 +41,20 @@ pub(crate) fn keep_short(config: &RailsConfig) -> io::Result<Periodic> {
     })
 }
 
-/// Returns whether the interval was too long.
+/// Returns whether a setting had to be changed.
 fn shorten(address: IpAddr) -> io::Result<bool> {
     let Some(device) = device_of_address(address)? else { return Ok(false) };
     let family = if address.is_ipv4() { "ipv4" } else { "ipv6" };
-    let setting = format!("/proc/sys/net/{family}/neigh/{device}/retrans_time_ms");
-    if std::fs::read_to_string(&setting)?.trim().parse().is_ok_and(|present: u32| present <= RETRY_MS) {
-        return Ok(false);
+    let mut has_changed = false;
+    for (key, value, sufficient) in
+        [("ucast_solicit", UNICAST_REQUESTS, UNICAST_REQUESTS..=u32::MAX), ("retrans_time_ms", RETRY_MS, 0..=RETRY_MS)]
+    {
+        let name = format!("{family}/neigh/{device}/{key}");
+        let present = std::fs::read_to_string(format!("/proc/sys/net/{name}"))?;
+        if !present.trim().parse().is_ok_and(|present| sufficient.contains(&present)) {
+            host_settings::change(&name, &value.to_string())?;
+            has_changed = true;
+        }
     }
-    std::fs::write(setting, RETRY_MS.to_string()).map(|()| true)
+    Ok(has_changed)
 }

@@ -5,7 +5,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use twinrail_common::config::rail_kinds;
 use twinrail_common::rails::route_check;
 use twinrail_common::rails::speed::RailSpeeds;
 use twinrail_common::status::datapath::write_datapath_kind;
@@ -30,28 +29,28 @@ const CHECK_EVERY: Duration = Duration::from_secs(2);
 /// A problem's text only counts further VLANs.
 const MAX_LISTED_VLANS: usize = 16;
 
-pub(super) async fn watch_network(core: SharedCore, datapath: Weak<DirectorDatapath>) {
+pub(super) async fn watch_network(core: SharedCore, datapath: Weak<DirectorDatapath>, data: DataPorts) {
     tokio::select! {
         () = probe_vlans(core.clone()) => {}
         () = quality::measure(&core) => {}
         () = lease_gates::follow_others(&core) => {}
-        () = check_rails_and_ports(core.clone(), datapath) => {}
+        () = check_rails_and_ports(core.clone(), datapath, data) => {}
     }
 }
 
-async fn check_rails_and_ports(core: SharedCore, datapath: Weak<DirectorDatapath>) {
+async fn check_rails_and_ports(core: SharedCore, datapath: Weak<DirectorDatapath>, data: DataPorts) {
     let (own, mut logged) = (core.config.rails.addresses(), ProblemLog::default());
     let mut speeds = RailSpeeds::default();
     loop {
         let directors = core.members.all().iter().map(|(name, it)| (name.clone(), it.rails)).collect();
         let (datapath, name) = (datapath.clone(), core.own.clone());
-        let kinds = rail_kinds(core.config.rail, &core.config.verbs);
+        let data = data.clone();
         // These calls wait while another program reconfigures the network.
         let check = move || {
             let ports = datapath.upgrade().map(|it| it.ports()).unwrap_or_default();
             let ports = ports.into_iter().map(|it| write_port(&name, it)).collect();
             let mut rails = route_check::check(own, &directors);
-            for (rail, error) in DataPorts::faults(own, &kinds) {
+            for (rail, error) in data.faults() {
                 let text = format!("rail {rail}: disk data use TCP, because RDMA cannot be opened: {error}");
                 rails.push(problem(Reason::RdmaFailed, text));
             }
@@ -91,10 +90,21 @@ fn write_port(
         );
         problem(Reason::LanPortHasAddress, text)
     });
-    (
-        resource_name(ResourceKind::Lan, &lan),
-        Port { mbps: link_speed(&device), device, mtu, problems: filter.into_iter().chain(address).collect() },
-    )
+    let bond = unsuitable_bond_mode(&device).map(|mode| {
+        let text = format!(
+            "port {device} of director {director} is a bond in the mode {mode}, which rewrites, duplicates or reorders \
+             frames. Use 802.3ad, balance-xor or active-backup"
+        );
+        problem(Reason::LanPortBondMode, text)
+    });
+    let problems = [filter, address, bond].into_iter().flatten().collect();
+    (resource_name(ResourceKind::Lan, &lan), Port { mbps: link_speed(&device), device, mtu, problems })
+}
+
+fn unsuitable_bond_mode(device: &str) -> Option<String> {
+    let setting = std::fs::read_to_string(format!("/sys/class/net/{device}/bonding/mode")).ok()?;
+    let mode = setting.split(' ').next()?;
+    (!["802.3ad", "balance-xor", "active-backup"].contains(&mode)).then(|| mode.to_owned())
 }
 
 /// The highest MTU of a deployed vNIC, by the resource name of its LAN.

@@ -87,8 +87,9 @@ async fn run_until_told(mut config: DirectorConfig) -> Result<(), DirectorError>
     let datapath =
         Arc::new(DirectorDatapath::start(datapath_config(&config, &security.keyring), datapath_events(news))?);
     let watched = Arc::downgrade(&datapath);
-    let vhbas =
-        Vhbas::start(vhba_setting(&config, &security.keyring)?).map_err(|source| DirectorError::Vhbas { source })?;
+    let vhba_setting = vhba_setting(&config, &security.keyring)?;
+    let data_ports = vhba_setting.data.clone();
+    let vhbas = Vhbas::start(vhba_setting).map_err(|source| DirectorError::Vhbas { source })?;
     let bulk = Bulk::start().map_err(|source| DirectorError::Threads { source })?;
     let environment = Environment {
         store,
@@ -103,7 +104,7 @@ async fn run_until_told(mut config: DirectorConfig) -> Result<(), DirectorError>
     };
     let mut director = Director::start(config, environment).await?;
     director.spawn_bulk("metrics", metrics::serve(scraped, DirectorMetrics::new(director.core.clone())));
-    director.spawn_bulk("network", watch_network(director.core.clone(), watched));
+    director.spawn_bulk("network", watch_network(director.core.clone(), watched, data_ports));
     director.spawn_bulk("adapter rates", sample_adapters(director.core.clone()));
     director.spawn_bulk("port rates", sample_ports(director.core.clone()));
     director.spawn_bulk("history", history::collect(director.core.clone()));

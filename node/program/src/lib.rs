@@ -23,7 +23,7 @@ use twinrail_cli as cli;
 use twinrail_common::config::{self, DirectorConfig, ServerConfig};
 use twinrail_common::process::{set_version, systemd, version};
 use twinrail_common::telemetry;
-use twinrail_datapath::{KernelError, Priority, Role, remove_remnants};
+use twinrail_datapath::{KernelError, Priority, Role, host_settings, remove_remnants};
 use twinrail_director::{self as director, Consent};
 use twinrail_raft_store::store::disk::damage_behind_panic;
 
@@ -182,7 +182,9 @@ fn run_director(path: &Path) -> anyhow::Result<()> {
                  director with CAP_SYS_RESOURCE"
             );
         }
-        Ok(director::run(config).await?)
+        director::run(config).await?;
+        host_settings::restore();
+        Ok(())
     })
 }
 

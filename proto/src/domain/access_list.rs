@@ -11,6 +11,7 @@ use super::{Description, IpError, Name, Prefix};
 pub const MAX_RULES: usize = 64;
 
 const PROTOCOLS: [(&str, u8); 6] = [("icmp", 1), ("tcp", 6), ("udp", 17), ("sctp", 132), ("icmpv4", 1), ("icmpv6", 58)];
+const ICMP_ERRORS: &str = "icmp-errors";
 const SYNTAX: &str = "a rule is `allow|deny in|out [PROTOCOL] [from|to PREFIX] [port N-M] [source-port N-M] \
      [established]`, such as `allow in tcp from 10.0.0.0/8 port 443`";
 
@@ -35,7 +36,8 @@ pub struct AccessRule {
     /// The destination port.
     pub port: Option<PortRange>,
     pub source_port: Option<PortRange>,
-    /// Matches only TCP segments with ACK or RST, which cannot open a connection.
+    /// Matches only TCP segments with ACK or RST, which cannot open a connection. With ICMP, it matches only errors, and
+    /// is written `icmp-errors`.
     pub established: bool,
 }
 
@@ -84,6 +86,10 @@ impl AccessRule {
         self.port.is_some() || self.source_port.is_some()
     }
 
+    pub fn is_for_icmp_errors(&self) -> bool {
+        self.established && self.protocol == Some(Self::ICMP)
+    }
+
     /// Expresses ICMP of one IP version as `icmp` with a prefix of that version, which every release understands.
     fn limit_icmp_to_its_version(&mut self) -> Result<(), AccessRuleError> {
         let all: Prefix = match self.protocol {
@@ -110,6 +116,10 @@ impl AccessRule {
             "port" if self.port.is_none() => self.port = Some(value()?.parse()?),
             "source-port" if self.source_port.is_none() => self.source_port = Some(value()?.parse()?),
             "established" if !self.established => self.established = true,
+            ICMP_ERRORS if self.protocol.is_none() && !self.established => {
+                self.protocol = Some(Self::ICMP);
+                self.established = true;
+            }
             "any" if self.protocol.is_none() => {}
             _ => {
                 let protocol = protocol(word).filter(|_| self.protocol.is_none());
@@ -150,13 +160,14 @@ impl FromStr for AccessRule {
         while let Some(word) = words.next() {
             rule.read_condition(word, &mut words)?;
         }
-        if lower.split_whitespace().all(|word| word != "icmp") {
+        let has = |wanted: &str| lower.split_whitespace().any(|word| word == wanted);
+        if !has("icmp") && !has(ICMP_ERRORS) {
             rule.limit_icmp_to_its_version()?;
         }
         if rule.has_ports() && !matches!(rule.protocol, Some(Self::TCP | Self::UDP | Self::SCTP)) {
             return Err(AccessRuleError::PortWithoutProtocol);
         }
-        if rule.established && rule.protocol != Some(Self::TCP) {
+        if has("established") && rule.protocol != Some(Self::TCP) {
             return Err(AccessRuleError::EstablishedWithoutTcp);
         }
         Ok(rule)
@@ -170,6 +181,7 @@ impl fmt::Display for AccessRule {
         write!(f, "{action} {}", if *direction == Direction::In { "in" } else { "out" })?;
         if let Some(protocol) = protocol {
             match PROTOCOLS.iter().find(|(_, number)| number == protocol) {
+                _ if self.is_for_icmp_errors() => write!(f, " {ICMP_ERRORS}")?,
                 Some((name, _)) => write!(f, " {name}")?,
                 None => write!(f, " {protocol}")?,
             }
@@ -177,7 +189,7 @@ impl fmt::Display for AccessRule {
         remote.iter().try_for_each(|prefix| write!(f, " {} {prefix}", direction.preposition()))?;
         port.iter().try_for_each(|range| write!(f, " port {range}"))?;
         source_port.iter().try_for_each(|range| write!(f, " source-port {range}"))?;
-        f.write_str(if *established { " established" } else { "" })
+        f.write_str(if *established && !self.is_for_icmp_errors() { " established" } else { "" })
     }
 }
 
@@ -249,6 +261,8 @@ mod tests {
             ("deny out 58 to any", "deny out icmp to ::/0"),
             ("deny in from fe80::/10 ICMPv6", "deny in icmp from fe80::/10"),
             ("deny in 1", "deny in icmp from 0.0.0.0/0"),
+            ("allow in from 10.0.0.0/8 ICMP-errors", "allow in icmp-errors from 10.0.0.0/8"),
+            ("allow in icmp-errors", "allow in icmp-errors"),
             ("allow in 47", "allow in 47"),
             ("allow in tcp established", "allow in tcp established"),
         ] {

@@ -60,7 +60,7 @@ impl Vocabulary {
     /// The volumes of mounts, updates that keep a QoS policy's description, fallbacks among successors, dependencies
     /// between profiles, raw disks, the return of an application that a move did not help, shared spares, declared
     /// memory and priorities, directors beside servers, the maintenance of servers, API tokens, tasks that succeed
-    /// late, and mounts that format a blank LUN.
+    /// late, mounts that format a blank LUN, and rules for ICMP errors.
     pub const RELEASE_0_5: Self = Self(15);
     pub const NEWEST: Self = Self::RELEASE_0_5;
 

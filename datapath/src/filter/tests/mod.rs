@@ -158,6 +158,30 @@ fn known_evasions_are_dropped() {
 }
 
 #[test]
+fn enforced_addresses_cannot_be_evaded_by_arp_or_an_opaque_header() {
+    let filter = active(Filter { sources: Some(vec!["10.0.0.5".parse().unwrap()]), ..Filter::default() });
+    let mut kernel = Kernel::load();
+    kernel.set(&filter);
+    let with_byte = |mut frame: Vec<u8>, at: usize, value| {
+        frame[at] = value;
+        frame
+    };
+    let behind = |header| with_byte(outbound(samples::LINK_LOCAL, Content::Gre), 20, header);
+    for (case, frame, expected) in [
+        ("ARP", outbound("10.0.0.5", Content::Arp), Ok(())),
+        ("ARP for another MAC", with_byte(outbound("10.0.0.5", Content::Arp), 27, 0), Err(Cause::WrongAddress)),
+        ("VRRP", behind(112), Ok(())),
+        ("AH", behind(51), Err(Cause::RouterMessage)),
+        ("Shim6", behind(140), Err(Cause::RouterMessage)),
+        ("an experimental header", behind(253), Err(Cause::RouterMessage)),
+        ("AH with a hop limit of 64", with_byte(behind(51), 21, 64), Ok(())),
+    ] {
+        let user = in_user_space(&filter, Direction::Out, &frame, &OffloadHeader::PLAIN);
+        assert_eq!((kernel.verdict(Direction::Out, &frame), user), (expected, expected), "{case}");
+    }
+}
+
+#[test]
 fn a_checksum_offload_cannot_rewrite_a_checked_field() {
     let verdict = |checksum_start, checksum_offset| {
         let offload = OffloadHeader { needs_checksum: true, checksum_start, checksum_offset, ..OffloadHeader::PLAIN };

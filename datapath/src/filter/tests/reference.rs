@@ -98,6 +98,7 @@ fn matches(rule: &AccessRule, sample: &Sample) -> bool {
         Content::Ports { from, to, tcp_flags, .. } => {
             has(rule.port, to) && has(rule.source_port, from) && (!rule.established || tcp_flags & 0x14 != 0)
         }
+        Content::Icmp { kind, .. } => !rule.established || kind == if sample.source.is_ipv4() { 3 } else { 2 },
         _ => rule.allows || !rule.has_ports() && !rule.established,
     };
     rule.direction == sample.direction

@@ -83,7 +83,7 @@ pub fn filter(random: &mut SmallRng) -> Filter {
 
 fn rule(random: &mut SmallRng) -> AccessRule {
     let (direction, preposition) = any(random, &[("in", "from"), ("out", "to")]);
-    let protocol = any(random, &["any", "tcp", "tcp", "udp", "sctp", "icmp", "47"]);
+    let protocol = any(random, &["any", "tcp", "tcp", "udp", "sctp", "icmp", "icmp-errors", "47"]);
     let mut text = format!("{} {direction} {protocol}", any(random, &["allow", "allow", "deny"]));
     if random.random() {
         text += &format!(" {preposition} {}", any(random, &PREFIXES));

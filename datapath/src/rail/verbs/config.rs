@@ -4,11 +4,12 @@ pub struct VerbsConfig {
     /// The RDMA device; None: the one that the rail's address belongs to.
     pub device: Option<String>,
     pub port: Option<u8>,
-    /// The port's GID that packets come from; None: the GID of the rail's address, or only LIDs on InfiniBand.
+    /// The port's GID that packets come from; None: the GID of the rail's address or of its IPoIB device.
     pub gid_index: Option<u8>,
     pub service_level: u8,
     pub traffic_class: u8,
-    pub pkey_index: u16,
+    /// None: the index of the partition of the rail's IPoIB device.
+    pub pkey_index: Option<u16>,
     /// Packets of at most so many bytes; None: as large as the port takes.
     pub mtu: Option<u32>,
     /// Buffers for what comes in, for all paths of the rail together. Each is locked memory of 68 KiB.
@@ -41,7 +42,7 @@ impl Default for VerbsConfig {
             gid_index: None,
             service_level: 0,
             traffic_class: 0,
-            pkey_index: 0,
+            pkey_index: None,
             mtu: None,
             receives: Self::DEFAULT_RECEIVES,
         }

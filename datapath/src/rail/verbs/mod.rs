@@ -46,6 +46,8 @@ mod drain;
 #[cfg(feature = "verbs")]
 mod ends;
 #[cfg(feature = "verbs")]
+mod ipoib;
+#[cfg(feature = "verbs")]
 mod open;
 #[cfg(feature = "verbs")]
 mod path;
@@ -55,12 +57,16 @@ mod port;
 mod receiver;
 #[cfg(feature = "verbs")]
 mod sender;
+#[cfg(feature = "verbs")]
+mod trial;
 
 pub use config::VerbsConfig;
 #[cfg(feature = "verbs")]
 pub use open::open;
 #[cfg(feature = "verbs")]
 pub use port::{LinkState, LocalPort};
+#[cfg(feature = "verbs")]
+pub use trial::read_from_peer;
 
 /// Opens a rail on this machine's address on it.
 #[cfg(not(feature = "verbs"))]

@@ -42,7 +42,7 @@ pub(super) const INLINE: u32 = 192;
 pub(super) const REQUESTS: usize = (WINDOW + 2 * RESERVE) as usize;
 
 /// Opens a rail on this machine's address on it. `speaker`: the start and the authentication tags of its messages.
-/// `memory`: all that this machine's messages are ever in. If no device has the address yet, the rail opens later.
+/// `memory`: all that this machine's messages are ever in. Without its address or partition, the rail opens later.
 pub fn open(
     address: IpAddr,
     port: u16,
@@ -68,6 +68,7 @@ pub fn open(
     let connector = match opener.open() {
         Ok(connector) => Some(connector),
         Err(_) if is_address_missing(address) => None,
+        Err(StartError::OpenVerbs { source, .. }) if source.kind() == io::ErrorKind::NetworkDown => None,
         Err(error) => return Err(error),
     };
     let senders = opener.senders.clone().map(|state| {

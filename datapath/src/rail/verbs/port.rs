@@ -10,6 +10,7 @@ use twinrail_datapath_sys::interface_index;
 use twinrail_datapath_sys::verbs::{Context, GidEntry, GidKind, LinkLayer, Port, Route, device_names};
 
 use super::config::VerbsConfig;
+use super::ipoib::Ipoib;
 
 /// 4.096 µs × 2^14 = 67 ms until a packet counts as lost: less makes congested fabrics lose connections (and Soft-RoCE any).
 const PACKET_TIMEOUT: u8 = 14;
@@ -34,6 +35,8 @@ pub struct LocalPort {
     service_level: u8,
     traffic_class: u8,
     pkey_index: u16,
+    /// The key that was at this index.
+    pkey: u16,
     /// The criteria that selected the GID.
     wanted: Wanted,
 }
@@ -51,8 +54,7 @@ struct Wanted {
     address: IpAddr,
     /// The kernel's number of the net device that has it.
     interface: Option<u32>,
-    /// The port's GUID, where that device is one of IPoIB.
-    guid: Option<[u8; 8]>,
+    ipoib: Option<Ipoib>,
     config: VerbsConfig,
 }
 
@@ -61,9 +63,7 @@ impl LocalPort {
         let wanted = Wanted::new(address, config)?;
         let (context, entry, number) = choose(&wanted)?;
         let port = context.port(number)?;
-        if !context.has_pkey(number, config.pkey_index) {
-            return Err(io::Error::other(format!("port {number} has no partition key at index {}", config.pkey_index)));
-        }
+        let (pkey_index, pkey) = find_partition(&context, number, &port, &wanted)?;
         let mtu = config.mtu.and_then(VerbsConfig::mtu_code);
         if mtu > Some(port.most_mtu) {
             let largest = VerbsConfig::MTUS[usize::from(port.most_mtu.clamp(1, 5)) - 1];
@@ -71,23 +71,23 @@ impl LocalPort {
                 "port {number} supports an MTU of at most {largest} bytes; lower the rail's `mtu`"
             )));
         }
-        // On InfiniBand a GID is used only where it is asked for: LIDs cost less in every packet.
-        let routed = port.link_layer == LinkLayer::Ethernet || config.gid_index.is_some();
         Ok(Self {
             context,
             number,
             link_layer: port.link_layer,
-            gid_index: entry.filter(|_| routed).map(|it| it.index),
+            // Also on InfiniBand, where some ports refuse an address without a GID, and their peers must send one too.
+            gid_index: entry.map(|it| it.index),
             gid: entry.map_or([0; 16], |it| it.gid),
-            mtu,
+            mtu: mtu.or(wanted.ipoib.and_then(|device| device.mtu)),
             service_level: config.service_level,
             traffic_class: config.traffic_class,
-            pkey_index: config.pkey_index,
+            pkey_index,
+            pkey,
             wanted,
         })
     }
 
-    /// Fails if the port must be reopened: its device was removed or reset, or its GID changed.
+    /// Fails if the port must be reopened: its device was removed or reset, or its GID or partition table changed.
     pub fn check(&self) -> io::Result<()> {
         if device_names().is_ok_and(|names| !names.iter().any(|it| it == self.context.name())) {
             return Err(io::Error::other("the RDMA device was removed"));
@@ -96,7 +96,27 @@ impl LocalPort {
         if self.gid_index.is_some_and(|index| best != Some((self.number, index, self.gid))) {
             return Err(io::Error::other("the GID of the RDMA port changed"));
         }
+        if self.context.pkey(self.number, self.pkey_index) != Some(self.pkey) {
+            return Err(io::Error::other("the partition table of the RDMA port changed"));
+        }
         Ok(())
+    }
+
+    /// For operators. Fails if the port is not active.
+    pub fn describe(&self) -> io::Result<String> {
+        let LinkState { lid, mtu } = self.link()?;
+        let text = format!(
+            "{} port {}, LID {lid}, partition {:#06x}, GID {}, MTU {}",
+            self.context.name(),
+            self.number,
+            self.pkey,
+            std::net::Ipv6Addr::from(self.gid),
+            VerbsConfig::MTUS[usize::from(mtu.clamp(1, 5)) - 1]
+        );
+        match self.context.port(self.number)?.is_active {
+            true => Ok(text),
+            false => Err(io::Error::other(format!("{text} is not active; check the cable and the subnet manager"))),
+        }
     }
 
     pub fn link(&self) -> io::Result<LinkState> {
@@ -106,7 +126,9 @@ impl LocalPort {
 
     /// With packets that both ends take. The peer reads nothing here.
     pub fn route(&self, mtu: u8) -> Route {
+        let is_routed = self.link_layer == LinkLayer::Ethernet || self.wanted.config.gid_index.is_some();
         Route {
+            hop_limit: if is_routed { 64 } else { 1 },
             port: self.number,
             link_layer: self.link_layer,
             gid_index: self.gid_index,
@@ -135,10 +157,16 @@ fn choose(wanted: &Wanted) -> io::Result<(Arc<Context>, Option<GidEntry>, u8)> {
         return Err(io::Error::other("this machine has no RDMA device (see `ibv_devices`, `rdma link`)"));
     }
     let Wanted { address, config, .. } = wanted;
+    let mut unopened = None;
     for name in names.iter().filter(|it| config.device.as_ref().is_none_or(|device| device == *it)) {
-        let context = Context::open(name)
-            .map_err(|error| io::Error::new(error.kind(), format!("cannot open the RDMA device {name}: {error}")))?;
-        let gids = context.gids()?;
+        // A device that fails may have nothing to do with the rail.
+        let (context, gids) = match Context::open(name).and_then(|context| context.gids().map(|gids| (context, gids))) {
+            Ok(opened) => opened,
+            Err(error) => {
+                unopened = Some(io::Error::new(error.kind(), format!("cannot open the RDMA device {name}: {error}")));
+                continue;
+            }
+        };
         if let Some(entry) = wanted.best(&gids) {
             return Ok((context, Some(entry), entry.port));
         }
@@ -146,6 +174,7 @@ fn choose(wanted: &Wanted) -> io::Result<(Arc<Context>, Option<GidEntry>, u8)> {
             return Ok((context, None, config.port.unwrap_or(1)));
         }
     }
+    unopened.map_or(Ok(()), Err)?;
     let known = names.join(", ");
     Err(io::Error::other(match (&config.device, config.gid_index) {
         (Some(device), _) if !names.contains(device) => {
@@ -159,19 +188,33 @@ fn choose(wanted: &Wanted) -> io::Result<(Arc<Context>, Option<GidEntry>, u8)> {
     }))
 }
 
-/// The GUID of its port in the hardware address of an IPoIB device: the end of the GID, which ends it (RFC 4391, section 9.1.1).
-fn port_guid(hardware: &str) -> Option<[u8; 8]> {
-    let bytes: Vec<u8> = hardware.split(':').map(|it| u8::from_str_radix(it, 16).ok()).collect::<Option<_>>()?;
-    let guid = bytes.get(12..20)?;
-    guid.try_into().ok()
+/// The index of the rail's partition, and the key there. A full member's key is preferred, as by the kernel.
+fn find_partition(context: &Context, number: u8, port: &Port, wanted: &Wanted) -> io::Result<(u16, u16)> {
+    const FULL_MEMBER: u16 = 0x8000;
+    let entry = |index| Some((index, context.pkey(number, index)?));
+    match (wanted.config.pkey_index, wanted.ipoib.and_then(|device| device.pkey)) {
+        (None, Some(pkey)) => {
+            let find = |wanted: u16| (0..port.pkeys).filter_map(entry).find(|(_, key)| *key == wanted);
+            find(pkey | FULL_MEMBER).or_else(|| find(pkey & !FULL_MEMBER)).ok_or_else(|| {
+                let text = format!(
+                    "port {number} is not a member of the rail's partition {pkey:#06x}; check the subnet manager"
+                );
+                // The subnet manager may come later.
+                io::Error::new(io::ErrorKind::NetworkDown, text)
+            })
+        }
+        (index, _) => {
+            let index = index.unwrap_or(0);
+            entry(index).ok_or_else(|| io::Error::other(format!("port {number} has no partition key at index {index}")))
+        }
+    }
 }
 
 impl Wanted {
     fn new(address: IpAddr, config: &VerbsConfig) -> io::Result<Self> {
         let device = device_of_address(address)?;
         let interface = device.as_ref().and_then(|it| interface_index(it).ok()).map(|it| it as u32);
-        let hardware = device.and_then(|it| std::fs::read_to_string(format!("/sys/class/net/{it}/address")).ok());
-        Ok(Self { address, interface, guid: hardware.and_then(|it| port_guid(it.trim())), config: config.clone() })
+        Ok(Self { address, interface, ipoib: device.as_deref().and_then(Ipoib::of), config: config.clone() })
     }
 
     /// The GID to use, if the device has one for this rail.
@@ -189,7 +232,7 @@ impl Wanted {
     }
 
     fn fits(&self, it: &GidEntry) -> bool {
-        let is_of_port = it.kind == GidKind::InfiniBand && self.guid.is_some_and(|guid| it.gid[8..] == guid);
+        let is_of_port = it.kind == GidKind::InfiniBand && self.ipoib.is_some_and(|device| it.gid[8..] == device.guid);
         is_of_port || self.has_address(it) || it.interface != 0 && Some(it.interface) == self.interface
     }
 
@@ -204,6 +247,7 @@ impl Wanted {
 
 #[cfg(test)]
 mod tests {
+    use super::super::ipoib::port_guid;
     use super::*;
 
     fn entry(port: u8, index: u8, gid: &str, kind: GidKind, interface: u32) -> GidEntry {
@@ -237,7 +281,7 @@ mod tests {
             ("10.1.0.1", Some(7), VerbsConfig { gid_index: Some(1), ..VerbsConfig::default() }, Some((1, 1))),
         ];
         for (at, (address, interface, config, expected)) in table.into_iter().enumerate() {
-            let wanted = Wanted { address: address.parse().unwrap(), interface, guid: None, config };
+            let wanted = Wanted { address: address.parse().unwrap(), interface, ipoib: None, config };
             assert_eq!(wanted.best(&gids).map(|it| (it.port, it.index)), expected, "case {at}");
         }
     }
@@ -256,7 +300,8 @@ mod tests {
                 ("80:00:02:09:fe:80:00:00:00:00:00:00:e4:1d:2d:03:00:a5:f0:a2", 2),
             ] {
                 let address = "10.71.1.1".parse().unwrap();
-                let wanted = Wanted { address, interface: Some(7), guid: port_guid(hardware), config: config.clone() };
+                let ipoib = port_guid(hardware).map(|guid| Ipoib { guid, pkey: None, mtu: None });
+                let wanted = Wanted { address, interface: Some(7), ipoib, config: config.clone() };
                 assert_eq!(wanted.best(&gids).map(|it| it.port), Some(port));
             }
         }

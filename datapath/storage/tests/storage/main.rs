@@ -5,6 +5,8 @@ mod chaos_san;
 mod commands;
 mod disks;
 mod file_san;
+#[cfg(feature = "verbs")]
+mod infiniband;
 mod iscsi;
 mod nbd;
 #[cfg(feature = "verbs")]

@@ -238,6 +238,7 @@ impl Liar {
             port: 1,
             link_layer: LinkLayer::Ethernet,
             gid_index: Some(gid.index),
+            hop_limit: 64,
             pkey_index: 0,
             service_level: 0,
             traffic_class: 0,

@@ -41,6 +41,10 @@ pub struct Port {
     pub mtu: u8,
     /// The largest that it can ever take.
     pub most_mtu: u8,
+    /// On InfiniBand, a port is active only after a subnet manager has configured it.
+    pub is_active: bool,
+    /// The length of its table of partition keys.
+    pub pkeys: u16,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -111,6 +115,8 @@ impl Context {
             lid: it.lid,
             mtu: it.active_mtu as u8,
             most_mtu: it.max_mtu as u8,
+            is_active: it.state == ffi::ibv_port_state::IBV_PORT_ACTIVE,
+            pkeys: it.pkey_tbl_len,
         })
     }
 
@@ -126,11 +132,12 @@ impl Context {
         Ok(entries[..count].iter().map(gid_entry).collect())
     }
 
-    pub fn has_pkey(&self, port: u8, index: u16) -> bool {
+    /// The partition key at an index of the port's table. `None`: the entry is unused.
+    pub fn pkey(&self, port: u8, index: u16) -> Option<u16> {
         let mut key = 0;
         // SAFETY: the device is open, and `key` is a valid place for the answer.
         let found = unsafe { ffi::ibv_query_pkey(self.raw.as_ptr(), port, i32::from(index), &raw mut key) } == 0;
-        found && key != 0
+        Some(u16::from_be(key)).filter(|key| found && key & 0x7fff != 0)
     }
 
     /// The next thing that happened to a port or an object of the device; None: nothing did. Does not wait.

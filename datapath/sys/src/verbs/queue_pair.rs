@@ -63,6 +63,8 @@ pub struct Route {
     pub link_layer: LinkLayer,
     /// The GID that packets come from; None: the subnet alone (LIDs).
     pub gid_index: Option<u8>,
+    /// Only with a GID. On InfiniBand, 1 means that the peer is in the same subnet.
+    pub hop_limit: u8,
     pub pkey_index: u16,
     pub service_level: u8,
     pub traffic_class: u8,
@@ -158,7 +160,7 @@ impl QueuePair {
         if let Some(index) = route.gid_index {
             it.ah_attr.is_global = 1;
             it.ah_attr.grh.dgid = ffi::ibv_gid { raw: peer.gid };
-            (it.ah_attr.grh.sgid_index, it.ah_attr.grh.hop_limit) = (index, 64);
+            (it.ah_attr.grh.sgid_index, it.ah_attr.grh.hop_limit) = (index, route.hop_limit);
             it.ah_attr.grh.traffic_class = route.traffic_class;
         }
         let what = mask::IBV_QP_AV

@@ -60,6 +60,7 @@ impl RawPeer {
             port: 1,
             link_layer: LinkLayer::Ethernet,
             gid_index: Some(gid.index),
+            hop_limit: 64,
             pkey_index: 0,
             service_level: 0,
             traffic_class: 0,

@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use serde_json::Value;
 use tokio::process::Command;
+use twinrail_datapath::host_settings;
 use twinrail_datapath::{announce_addresses, port_state};
 use twinrail_proto::domain::{HostAddress, IpNet, IpRoute, UplinkState};
 
@@ -56,9 +57,13 @@ pub async fn configure(before: Option<&Nic>, after: &Nic) -> Result<(), String> 
 /// its requests. The setting of the NIC that sends counts, so the server's own NICs need it too. A stricter value stays.
 pub fn restrict_arp(device: &str) -> Result<(), String> {
     for (setting, value, sufficient) in [("arp_ignore", "1", &["1", "2", "8"][..]), ("arp_announce", "2", &["2"])] {
-        let path = format!("/proc/sys/net/ipv4/conf/{device}/{setting}");
+        let name = format!("ipv4/conf/{device}/{setting}");
+        let path = format!("/proc/sys/net/{name}");
         if !std::fs::read_to_string(&path).is_ok_and(|present| sufficient.contains(&present.trim())) {
-            std::fs::write(&path, value).map_err(|error| format!("cannot write {path}: {error}"))?;
+            // A vNIC's own settings end with the device.
+            let written =
+                if device == "all" { host_settings::change(&name, value) } else { std::fs::write(&path, value) };
+            written.map_err(|error| format!("cannot write {path}: {error}"))?;
         }
     }
     Ok(())

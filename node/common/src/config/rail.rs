@@ -93,12 +93,12 @@ pub struct VerbsRail {
     /// The RDMA device, as `rdma link` names it.
     pub device: Option<String>,
     pub port: Option<u8>,
-    /// Which of the port's GIDs packets come from. On InfiniBand: not set, packets are addressed by LIDs alone.
+    /// Which of the port's GIDs packets come from.
     pub gid_index: Option<u8>,
     pub service_level: u8,
     /// The RoCE traffic class. Its upper six bits are the DSCP.
     pub traffic_class: u8,
-    pub pkey_index: u16,
+    pub pkey_index: Option<u16>,
     /// Not set: what the port takes.
     pub mtu: Option<u32>,
     /// Buffers of 68 KiB for what comes in, of all peers together; locked memory.

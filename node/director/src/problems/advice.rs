@@ -46,7 +46,9 @@ fn template(reason: Reason) -> Option<&'static str> {
              settings with `twinrail san show NAME`."
         }
         SanPortWarning => "Follow the advice in the text, and see docs/how-to/fibre-channel.md.",
-        RdmaFailed => "Repair RDMA on NAME or on the way to it, then run `twinrail vhba move PROFILE/VHBA`.",
+        RdmaFailed => {
+            "Repair RDMA on NAME or on the way to it. To try it again at once, run `twinrail vhba move PROFILE/VHBA`."
+        }
         LunDiscoveryFailed | LunMissing | LunUnusable => {
             "Check the LUN and its mapping on the array, then run `twinrail vhba rescan PROFILE/VHBA`."
         }

@@ -2,11 +2,12 @@
 //! a restart, and a missing file does not stop the director. No error contains the secret or the URL's path.
 
 use std::io;
+use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures::TryFutureExt;
+use futures::{FutureExt, TryFutureExt};
 use http::header::{CONTENT_TYPE, HOST, USER_AGENT};
 use http::{HeaderValue, Request, StatusCode, Uri};
 use hyper_util::rt::TokioIo;
@@ -22,6 +23,8 @@ use twinrail_security::files::read_secret;
 
 /// For a whole request, from the name lookup to the response's status.
 const TIMEOUT: Duration = Duration::from_secs(10);
+/// The pause before the next address is tried too (RFC 8305, section 5).
+const NEXT_ADDRESS_AFTER: Duration = Duration::from_millis(250);
 /// The CA bundles of Debian, Red Hat and SUSE.
 const SYSTEM_CAS: [&str; 3] =
     ["/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundle.crt", "/etc/ssl/ca-bundle.pem"];
@@ -60,16 +63,42 @@ async fn send(config: &WebhookConfig, body: Value) -> Result<StatusCode, PostErr
     let url = config.url().expect("the configuration was checked");
     let request = request(config, &url, body).await?;
     let host = url.host().unwrap_or_default().trim_matches(['[', ']']);
-    let connect =
-        |default_port| TcpStream::connect((host, url.port_u16().unwrap_or(default_port))).map_err(PostError::Connect);
+    let connect = |default_port| {
+        let addresses = tokio::net::lookup_host((host, url.port_u16().unwrap_or(default_port)));
+        addresses.and_then(|addresses| first_to_answer(addresses, TcpStream::connect)).map_err(PostError::Connect)
+    };
     if url.scheme_str() == Some("http") {
         return exchange(connect(80).await?, request).await;
     }
     let system_cas = || SYSTEM_CAS.into_iter().find(|path| Path::new(path).exists()).unwrap_or(SYSTEM_CAS[0]).into();
     let connector = load(config.ca_file.clone().unwrap_or_else(system_cas), read_cas).await?;
     let name = ServerName::try_from(host.to_owned()).map_err(|error| PostError::Tls(io::Error::other(error)))?;
-    let stream = connector.connect(name, connect(443).await?).await.map_err(PostError::Tls)?;
+    let stream = connector.connect(name, connect(443).await?).await.map_err(explain_tls)?;
     exchange(stream, request).await
+}
+
+async fn first_to_answer<T, F: Future<Output = io::Result<T>> + Send>(
+    addresses: impl Iterator<Item = SocketAddr>,
+    connect: impl Fn(SocketAddr) -> F + Copy + Send,
+) -> io::Result<T> {
+    let attempt =
+        |(address, position)| tokio::time::sleep(NEXT_ADDRESS_AFTER * position).then(move |()| connect(address));
+    let attempts: Vec<_> = addresses.zip(0..).map(attempt).map(Box::pin).collect();
+    if attempts.is_empty() {
+        return Err(io::Error::other("its name has no address"));
+    }
+    Ok(futures::future::select_ok(attempts).await?.0)
+}
+
+fn explain_tls(error: io::Error) -> PostError {
+    // rustls has no type for this error of its certificate library.
+    if !error.to_string().contains("CaUsedAsEndEntity") {
+        return PostError::Tls(error);
+    }
+    PostError::Tls(io::Error::other(
+        "it presents a CA certificate as its own, as `openssl req -x509` makes by default; add \
+         `-addext basicConstraints=critical,CA:FALSE` to that command",
+    ))
 }
 
 async fn request(config: &WebhookConfig, url: &Uri, body: Value) -> Result<Request<String>, PostError> {
@@ -170,6 +199,19 @@ mod tests {
         assert!(matches!(post(&config, json!({})).await, Err(PostError::Timeout)));
     }
 
+    #[tokio::test(start_paused = true)]
+    async fn a_silent_address_does_not_hide_the_next() {
+        let connect = |address: SocketAddr| async move {
+            match address.port() {
+                1 => std::future::pending().await,
+                2 => Err(io::ErrorKind::ConnectionRefused.into()),
+                port => Ok(port),
+            }
+        };
+        let addresses = [1, 2, 3, 4].into_iter().map(|port| SocketAddr::from(([127, 0, 0, 1], port)));
+        assert_eq!(first_to_answer(addresses, connect).await.unwrap(), 3);
+    }
+
     #[tokio::test]
     async fn the_secret_goes_only_to_a_trusted_receiver() {
         let directory = tempfile::tempdir().unwrap();
@@ -194,7 +236,15 @@ mod tests {
         result.unwrap();
         assert!(request.unwrap().contains("\r\nauthorization: Bearer abc\r\n"));
 
-        let (result, request) = tokio::join!(post(&config, json!({})), serve(BrowserTls::self_signed(hosts).unwrap()));
+        let (result, request) =
+            tokio::join!(post(&config, json!({})), serve(BrowserTls::self_signed(hosts.clone()).unwrap()));
         assert!(matches!(result, Err(PostError::Tls(_))) && request.is_none());
+
+        let mut parameters = rcgen::CertificateParams::new(hosts).unwrap();
+        parameters.is_ca = rcgen::IsCa::Ca(rcgen::BasicConstraints::Unconstrained);
+        let certificate = write("crt", &parameters.self_signed(&identity.signing_key).unwrap().pem());
+        let of_ca = BrowserTls::read(&certificate, &directory.path().join("key")).unwrap();
+        let (result, _) = tokio::join!(post(&config, json!({})), serve(of_ca));
+        assert!(result.unwrap_err().to_string().contains("CA:FALSE"));
     }
 }

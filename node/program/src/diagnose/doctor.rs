@@ -7,10 +7,10 @@ use std::time::Duration;
 
 use serde_json::Value;
 use twinrail_agent as agent;
-use twinrail_common::config::{self, INTERNAL_PORT, ServerConfig};
+use twinrail_common::config::{self, INTERNAL_PORT, ServerConfig, rail_kinds};
 use twinrail_common::rails::route_check;
 use twinrail_common::status::reason::texts;
-use twinrail_datapath::mtu_of_address;
+use twinrail_datapath::{mtu_of_address, try_programs};
 use twinrail_proto::domain::{Name, Rail, RailAddresses};
 use twinrail_proto::grpc::v1::Reason;
 use twinrail_proto::rail::UDP_RAIL_PORT;
@@ -20,6 +20,7 @@ use super::cluster::other_directors;
 use super::findings::Status::{Error, Warning};
 use super::findings::{Findings, Status};
 use super::machine::{Configs, kernel_setting, run, run_line};
+use super::rdma;
 use crate::namespace::{Visit, missing_devices};
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
@@ -58,9 +59,6 @@ pub fn examine(configs: &Configs) -> Findings {
 
 fn kernel_and_permissions(findings: &mut Findings) {
     let release = kernel_setting("osrelease");
-    let version: Vec<u32> = release.split(['.', '-']).map_while(|it| it.parse().ok()).collect();
-    let old = (version < vec![6, 1]).then(|| format!("Linux {release}: the kernel datapath needs 6.1 or newer"));
-    findings.report(Warning, "kernel", &format!("Linux {release}"), old);
     let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
     let held = status.lines().find_map(|it| u64::from_str_radix(it.strip_prefix("CapEff:")?.trim(), 16).ok());
     let missing: Vec<&str> =
@@ -69,6 +67,10 @@ fn kernel_and_permissions(findings: &mut Findings) {
         return findings.add(Error, "permissions", format!("missing {}: run as root", missing.join(", ")));
     }
     findings.add(Status::Ok, "permissions", "this user may manage network devices and mounts");
+    // Distributions add features to older kernels, so the version shows nothing.
+    let refusal =
+        try_programs().err().map(|error| format!("Linux {release}: only the user-space datapath works: {error}"));
+    findings.report(Warning, "kernel", &format!("Linux {release} accepts the eBPF programs"), refusal);
     for (user, modules, script) in FEATURES {
         let failure = run(["unshare", "--net", "sh", "-ec", script]).err();
         findings.report(
@@ -144,6 +146,7 @@ fn role(findings: &mut Findings, path: &Path) {
             findings.add(Warning, "configuration", "no other director is known, so no paths were checked");
         }
         rails(findings, director.rails.addresses(), &others);
+        rdma::examine(findings, director.rails.addresses(), rail_kinds(director.rail, &director.verbs));
     } else if let Ok(server) = config::parse_server(path, &text) {
         let devices =
             &["/dev/net/tun", "/dev/fuse", "/dev/loop-control"][..if server.vhba.device_nodes { 3 } else { 1 }];
@@ -158,6 +161,7 @@ fn role(findings: &mut Findings, path: &Path) {
         }
         applications(findings, &server);
         own_ports(findings, &[]);
+        rdma::examine(findings, server.rails.addresses(), rail_kinds(server.rail, &server.verbs));
         rails(
             findings,
             server.rails.addresses(),

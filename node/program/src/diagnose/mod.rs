@@ -6,6 +6,8 @@ mod doctor;
 mod findings;
 mod machine;
 mod production;
+mod rail_test;
+mod rdma;
 mod redundancy;
 
 use std::path::{Path, PathBuf};
@@ -16,6 +18,7 @@ use serde_json::json;
 use twinrail_cli::{Format, Options, say};
 use twinrail_common::config;
 use twinrail_common::process::version;
+use twinrail_proto::domain::RailAddresses;
 use twinrail_raft_store::state::Vocabulary;
 
 pub(crate) use self::cluster::items;
@@ -33,12 +36,22 @@ pub enum Diagnose {
     },
     /// Check that this machine can run a director or an agent.
     ///
-    /// The checks cover the kernel, permissions, ports, MTUs, the clock and NetworkManager. Run this as root; it is safe
+    /// The checks cover the kernel, permissions, ports, MTUs, RDMA ports, the clock and NetworkManager. Run this as root; it is safe
     /// while Twinrail runs. The exit status is 1 if a check reports an error.
     Doctor {
         /// Also check the items of the production checklist. On a director, this includes the whole cluster's redundancy.
         #[arg(long)]
         production: bool,
+        /// Instead, wait on this machine's two rail addresses for `doctor --peer` on another machine.
+        #[arg(long, value_name = "A,B", value_parser = rail_test::addresses, conflicts_with_all = ["production", "config"])]
+        listen: Option<RailAddresses>,
+        /// Instead, test both rails to a machine that runs `doctor --listen` on these addresses.
+        ///
+        /// The test covers Twinrail's ports, the MTU, multicast and an RDMA transfer, and changes nothing. No director or
+        /// agent may be running on either machine.
+        #[arg(long, value_name = "A,B", value_parser = rail_test::addresses)]
+        #[arg(conflicts_with_all = ["production", "config", "listen"])]
+        peer: Option<RailAddresses>,
         #[command(flatten)]
         configs: Configs,
     },
@@ -58,8 +71,9 @@ impl Diagnose {
     pub fn run(self, options: &Options) -> std::io::Result<ExitCode> {
         let (is_good, json, text) = match self {
             Self::CheckConfig { file } => check_config(&file)?,
-            Self::Doctor { production, configs } => {
-                let mut findings = doctor::examine(&configs);
+            Self::Doctor { production, listen, peer, configs } => {
+                let rail_test = listen.map(rail_test::listen).or_else(|| peer.map(rail_test::connect));
+                let mut findings = rail_test.unwrap_or_else(|| doctor::examine(&configs));
                 if production {
                     production::examine(&configs, &mut findings);
                 }

@@ -105,7 +105,11 @@ levels! {
             allowed_vlans: _, allowed_mac_pools: _, allowed_prefixes: _, enforce_addresses: _, peers: _, access_list: _,
         } => RELEASE_0_4.when(!limits.is_empty())
     }
-    AccessList { Self { name: _, rules: _, description: _ } => RELEASE_0_4 }
+    AccessList {
+        Self { name: _, rules, description: _ } => {
+            RELEASE_0_4.max(Vocabulary::RELEASE_0_5.when(rules.iter().any(|rule| rule.is_for_icmp_errors())))
+        }
+    }
     SanSpec {
         Self {
             name: _, uplinks, fence, initiator_prefix, chap, target_chap, vhba_chap, digests, disks, masks,

@@ -289,6 +289,11 @@ impl Initiator {
         self.connection.attachment()
     }
 
+    /// Whether every command and function has its answer.
+    pub fn is_idle(&self) -> bool {
+        self.table.turns().next().is_none()
+    }
+
     /// The target that the last home is logged in to ([`crate::san::San::array`]). None: the home did not report it.
     pub fn array(&self) -> Option<u32> {
         self.connection.array()

@@ -37,7 +37,7 @@ impl DataPorts {
             match LocalPort::find(address, &config) {
                 Ok(_) => {}
                 Err(error) if is_optional => tracing::warn!(%rail, %error, "cannot open RDMA; disk data use TCP"),
-                Err(_) if is_address_missing(address) => {}
+                Err(error) if is_address_missing(address) || error.kind() == io::ErrorKind::NetworkDown => {}
                 Err(source) => return Err(StartError::OpenVerbs { address, source }),
             }
             Ok(Some(Arc::new(DataPort { address, config, is_optional, shared: Mutex::default() })))
@@ -46,10 +46,10 @@ impl DataPorts {
     }
 
     /// The `rdma-disks` rails whose RDMA port cannot be opened now, each with the cause.
-    pub fn faults(own: RailAddresses, kinds: &[RailKind; 2]) -> Vec<(Rail, io::Error)> {
-        let fault = |rail: Rail| match &kinds[rail.index()] {
-            RailKind::RdmaDisks(config) => Some((rail, LocalPort::find(own.on(rail), config).err()?)),
-            RailKind::Udp | RailKind::Verbs(_) => None,
+    pub fn faults(&self) -> Vec<(Rail, io::Error)> {
+        let fault = |rail: Rail| {
+            let port = self.of[rail.index()].as_ref().filter(|port| port.is_optional)?;
+            Some((rail, port.current().err()?))
         };
         Rail::ALL.into_iter().filter_map(fault).collect()
     }
@@ -68,12 +68,14 @@ impl DataPorts {
 impl DataPort {
     /// The port that other connections use if it is still valid, or else a newly opened one.
     fn current(&self) -> io::Result<Arc<LocalPort>> {
-        let mut shared = self.shared.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some(port) = shared.upgrade().filter(|it| it.check().is_ok()) {
+        // The lock is not held during these calls, so that the periodic check cannot delay a connection.
+        let shared = || self.shared.lock().unwrap_or_else(PoisonError::into_inner);
+        let open = shared().upgrade();
+        if let Some(port) = open.filter(|it| it.check().is_ok()) {
             return Ok(port);
         }
         let port = Arc::new(LocalPort::find(self.address, &self.config)?);
-        *shared = Arc::downgrade(&port);
+        *shared() = Arc::downgrade(&port);
         Ok(port)
     }
 }

@@ -88,7 +88,7 @@ impl TcpInitiator {
     /// Why the current connection sends its data by TCP, although its rail is meant to use RDMA.
     pub fn rdma_failure(&self) -> Option<&str> {
         let wire = self.wires.get(&self.initiator.attachment()?.link)?;
-        self.fallback.cause(self.path.filter(|_| !wire.uses_rdma())?)
+        if wire.uses_rdma() { self.fallback.unproven_repair() } else { self.fallback.cause(self.path?) }
     }
 
     /// Readable when a turn would do something.
@@ -110,7 +110,21 @@ impl TcpInitiator {
         }
         self.initiator.tick(now);
         self.carry_out(now, into);
+        self.retry_rdma(now, into);
         Ok(())
+    }
+
+    /// A connection cannot begin to use RDMA, so it is replaced, at a moment when no command would have to be replayed.
+    fn retry_rdma(&mut self, now: Nanos, into: &mut Vec<Effect>) {
+        let Some((path, attachment)) = self.path.zip(self.initiator.attachment()) else { return };
+        match self.wires.get(&attachment.link).and_then(Wire::transfer) {
+            Some(transfer) if transfer.has_worked() => self.fallback.on_success(),
+            None if self.initiator.is_idle() && self.fallback.begin_retry(path, now) => {
+                self.lose(attachment.link, now);
+                self.carry_out(now, into);
+            }
+            _ => {}
+        }
     }
 
     fn look(&mut self, link: LinkId, now: Nanos) {
@@ -118,7 +132,7 @@ impl TcpInitiator {
         let mut seen = Seen::default();
         let result = wire.look(&mut seen);
         if let Some(path) = self.path.filter(|_| seen.rdma_declined) {
-            let cause = "the director has no RDMA device there, or another `rail` setting";
+            let cause = "the director has another `rail` setting, or cannot use its RDMA port; see its log";
             self.fallback.on_failure(path, Verdict::TryAgain, cause.to_owned(), now);
             self.set_class(self.class);
         }

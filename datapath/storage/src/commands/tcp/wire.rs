@@ -201,6 +201,7 @@ impl Wire {
 
     fn take(&mut self, parcel: Parcel, seen: &mut Seen) -> Result<(), WireError> {
         let is_of_connection = matches!(parcel.head.body, Body::Meeting(_) | Body::Place(_) | Body::Fetched(_));
+        let is_meeting = matches!(parcel.head.body, Body::Meeting(_));
         let declines =
             if self.is_server { parcel.head.body == Body::Meeting(Meeting::DECLINED) } else { !is_of_connection };
         if self.transfer.take_if(|transfer| declines && transfer.may_be_declined()).is_some() && self.is_server {
@@ -208,20 +209,28 @@ impl Wire {
             return Ok(());
         }
         match &mut self.transfer {
-            Some(transfer) => match transfer.hear(parcel).map_err(WireError::Data)? {
-                Heard::Nothing => {}
-                Heard::Say(answer) => self.outbox.push(answer),
-                Heard::Open => seen.opened = true,
+            Some(transfer) => match transfer.hear(parcel) {
+                Ok(Heard::Nothing) => {}
+                Ok(Heard::Say(answer)) => self.outbox.push(answer),
+                Ok(Heard::Open) => seen.opened = true,
+                // The server would take a closed connection for a fault of the rail, and try RDMA again without end.
+                Err(error) if is_meeting && !self.is_server && transfer.may_be_declined() => {
+                    tracing::warn!(%error, "cannot connect a vHBA's RDMA queue pair; its data use TCP");
+                    self.transfer = None;
+                    self.decline();
+                }
+                Err(error) => return Err(WireError::Data(error)),
             },
-            None if matches!(parcel.head.body, Body::Meeting(_)) && self.may_decline => {
-                self.may_decline = false;
-                self.outbox
-                    .push(Parcel { head: Head::of_connection(Body::Meeting(Meeting::DECLINED)), data: Bytes::new() });
-            }
+            None if is_meeting && self.may_decline => self.decline(),
             None if is_of_connection => return Err(WireError::OtherRail),
             None => seen.parcels.push(parcel),
         }
         Ok(())
+    }
+
+    fn decline(&mut self) {
+        self.may_decline = false;
+        self.outbox.push(Parcel { head: Head::of_connection(Body::Meeting(Meeting::DECLINED)), data: Bytes::new() });
     }
 
     /// Moves data, where they are apart from the stream.

@@ -31,7 +31,7 @@ impl Indirect {
             UpdateQosPolicy { policy, .. } | UpdateQosRates { policy, .. } => slowed_adapters(state, policy),
             _ => None,
         };
-        let warnings = match operation {
+        let mut warnings = match operation {
             CreateAccessList(list) | UpdateAccessList { list, .. } => denied_replies(list),
             UpdateLan { lan, .. } => {
                 let before = state.lans().get(&lan.name).map_or(0, |found| found.value.uplinks.len());
@@ -48,6 +48,7 @@ impl Indirect {
             SetTiming { quorum_grace: Some(grace), .. } => graces_of_cluster(state, *grace),
             _ => lost_grace(state, operation).into_iter().collect(),
         };
+        warnings.extend(formatted_disks(state, operation).unwrap_or_default());
         Self { disruptions: bounded(disruptions.unwrap_or_default()), warnings: bounded(warnings) }
     }
 }
@@ -96,7 +97,30 @@ fn denied_replies(list: &AccessList) -> Vec<Disruption> {
         return vec![warn("packets: those that match no rule are dropped too".to_owned())];
     }
     let describe = |rule| format!("replies for `{rule}`: lists keep no state, so add a rule for the other direction");
-    rules::unanswered(&list.rules).map(describe).map(warn).collect()
+    let icmp = "ICMP errors, so connections stall on a path with a lower MTU: add `allow in icmp-errors`";
+    let icmp = rules::drops_icmp_errors(&list.rules).then(|| icmp.to_owned());
+    rules::unanswered(&list.rules).map(describe).chain(icmp).map(warn).collect()
+}
+
+/// The LUNs that the server will format if they are blank.
+fn formatted_disks(state: &State, operation: &Operation) -> Option<Vec<Disruption>> {
+    let profile = match operation {
+        Operation::BindProfile { profile, .. } => state.profiles().get(profile)?.value.clone(),
+        Operation::UpdateProfile { name, application, .. } => {
+            let before = &state.profiles().get(name)?.value;
+            before.binding.as_ref().filter(|_| before.application.mounts != application.mounts)?;
+            Profile { application: application.clone(), ..before.clone() }
+        }
+        _ => return None,
+    };
+    let warn = |(name, source)| {
+        let (name, mount) = profile.application.mounts.iter().find(|(mount, _)| mount.as_str() == name)?;
+        let is_new = profile.volumes.iter().all(|volume| !volume.source.is_same_lun(source));
+        let kind = mount.format.filter(|_| is_new)?;
+        let text = format!("{}: mount {name} formats LUN {} with {kind} if it is blank", profile.name, mount.lun);
+        Some(warning(resource_name(ResourceKind::Profile, &profile.name), Reason::NoFileSystem, text))
+    };
+    Some(profile.mount_sources().into_iter().filter_map(warn).collect())
 }
 
 fn slowed_adapters(state: &State, after: &QosPolicy) -> Option<Vec<Disruption>> {

@@ -1,6 +1,6 @@
 //! Judges the rules of an access list without any traffic.
 
-use twinrail_proto::domain::{AccessRule, PortRange};
+use twinrail_proto::domain::{AccessRule, Direction, PortRange};
 
 /// The ports from which Linux and Windows open connections.
 const EPHEMERAL: PortRange = PortRange { first: 32_768, last: u16::MAX };
@@ -21,9 +21,22 @@ pub fn unanswered(rules: &[AccessRule]) -> impl Iterator<Item = &AccessRule> {
     rules.iter().filter(move |rule| rule.allows && !rule.established && !has_replies(rule))
 }
 
+/// Whether the list lets the vNIC send, but drops the ICMP errors that path MTU discovery needs (RFC 4890, 4.3.1).
+pub fn drops_icmp_errors(rules: &[AccessRule]) -> bool {
+    // A router's address is unknown, so a rule for some addresses decides nothing.
+    let decides = |rule: &&AccessRule| {
+        rule.direction == Direction::In
+            && rule.protocol.is_none_or(|protocol| protocol == AccessRule::ICMP)
+            && (rule.allows || rule.remote.is_none())
+    };
+    rules.iter().any(|rule| rule.allows && rule.direction == Direction::Out)
+        && !rules.iter().find(decides).is_some_and(|rule| rule.allows)
+}
+
 fn denies_all_replies(rule: &AccessRule, request: &AccessRule) -> bool {
     !rule.allows
         && !rule.has_ports()
+        && !rule.is_for_icmp_errors()
         && rule.protocol.is_none_or(|protocol| request.protocol == Some(protocol))
         && rule.remote.is_none_or(|denied| request.remote.is_some_and(|remote| denied.contains(remote)))
 }
@@ -64,6 +77,19 @@ mod tests {
             ("allow out udp port 53, allow in tcp established", 1),
         ] {
             assert_eq!(unanswered(&rules(list)).count(), expected, "{list}");
+        }
+    }
+
+    #[test]
+    fn a_list_that_sends_needs_icmp_errors() {
+        for (list, expected) in [
+            ("allow in tcp, allow out", true),
+            ("allow in tcp, allow out, allow in icmp-errors", false),
+            ("allow out, deny in from 10.0.0.1, allow in", false),
+            ("allow out, deny in icmp, allow in", true),
+            ("allow in udp", false),
+        ] {
+            assert_eq!(drops_icmp_errors(&rules(list)), expected, "{list}");
         }
     }
 

@@ -33,8 +33,6 @@ pub enum Violation {
     Pdu(#[from] PduError),
     #[error("unexpected {0}")]
     Unexpected(&'static str),
-    #[error("{pdu}: StatSN is {said}, not {expected}")]
-    StatSn { pdu: &'static str, said: Serial, expected: Serial },
     #[error("ExpCmdSN {said} acknowledges a command that was not sent (the next CmdSN is {next})")]
     ExpCmdSn { said: Serial, next: Serial },
     #[error("{pdu}: the task tag {tag:#010x} matches no task of this type")]

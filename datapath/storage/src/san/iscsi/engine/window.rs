@@ -13,6 +13,8 @@ pub(super) struct Window {
     cmd_sn: Serial,
     max_cmd_sn: Serial,
     exp_stat_sn: Serial,
+    /// The warning is logged once for each session.
+    has_miscounted: bool,
 }
 
 /// The CmdSN of the login, and so of the first command. Any would do.
@@ -22,7 +24,7 @@ impl Window {
     /// Closed, until the target opens it.
     pub fn new() -> Self {
         let closed = Serial(FIRST.0 - 1);
-        Self { cmd_sn: FIRST, max_cmd_sn: closed, exp_stat_sn: Serial(0) }
+        Self { cmd_sn: FIRST, max_cmd_sn: closed, exp_stat_sn: Serial(0), has_miscounted: false }
     }
 
     /// For a PDU that is not counted: immediate ones, and Data-Out.
@@ -47,15 +49,17 @@ impl Window {
         self.exp_stat_sn = numbers.stat_sn;
     }
 
-    /// Takes over what a PDU says. Its StatSN must be the next: nothing of what a target answers may be missing.
+    /// Takes over what a PDU says. TCP loses no status, so an unexpected StatSN only shows that the target counts in its
+    /// own way. A command that gets no status ends by its timeout.
     pub fn on_pdu(&mut self, pdu: &FromTarget) -> Result<(), Violation> {
         let numbers = pdu.numbers();
         if !matches!(pdu, FromTarget::DataIn(data) if data.status.is_none()) {
-            if numbers.stat_sn != self.exp_stat_sn {
-                return Err(Violation::StatSn { pdu: pdu.name(), said: numbers.stat_sn, expected: self.exp_stat_sn });
+            if numbers.stat_sn != self.exp_stat_sn && !std::mem::replace(&mut self.has_miscounted, true) {
+                let (found, expected) = (numbers.stat_sn, self.exp_stat_sn);
+                tracing::warn!(pdu = pdu.name(), %found, %expected, "an iSCSI target sent an unexpected StatSN");
             }
             if counts(pdu) {
-                self.exp_stat_sn = self.exp_stat_sn.next();
+                self.exp_stat_sn = numbers.stat_sn.next();
             }
         }
         self.move_to(numbers)
@@ -112,7 +116,7 @@ mod tests {
     }
 
     #[test]
-    fn statuses_come_one_after_the_other() {
+    fn the_targets_count_of_statuses_is_followed() {
         let mut window = Window::new();
         window.begin(TargetNumbers { stat_sn: Serial(u32::MAX), ..TargetNumbers::default() });
         window.on_pdu(&nop(1, u32::MAX, 1, 1)).unwrap();
@@ -129,8 +133,9 @@ mod tests {
         };
         window.on_pdu(&FromTarget::ReadyToTransfer(r2t)).unwrap();
         window.on_pdu(&nop(1, 0, 1, 1)).unwrap();
-        let gap = Violation::StatSn { pdu: "NOP-In", said: Serial(2), expected: Serial(1) };
-        assert_eq!(window.on_pdu(&nop(1, 2, 1, 1)), Err(gap));
+        assert!(!window.has_miscounted);
+        window.on_pdu(&nop(1, 2, 1, 1)).unwrap();
+        assert_eq!((window.has_miscounted, window.numbers().exp_stat_sn), (true, Serial(3)));
     }
 
     #[test]

@@ -292,12 +292,6 @@ fn a_target_that_lies_about_answers_is_left() {
     let pdu = response(&mut peer, tag, 1);
     assert_eq!(end_after(&mut engine, &mut peer, pdu, &[]), Some(Violation::TargetFailure(1).into()));
     let (mut engine, mut peer, tag) = with_one(read(2));
-    peer.numbers(true);
-    let pdu = response(&mut peer, tag, 0);
-    let Some(Failure::Violation(Violation::StatSn { .. })) = end_after(&mut engine, &mut peer, pdu, &[]) else {
-        panic!("a status is missing")
-    };
-    let (mut engine, mut peer, tag) = with_one(read(2));
     peer.exp_cmd_sn = Serial(77);
     let pdu = response(&mut peer, tag, 0);
     let end = end_after(&mut engine, &mut peer, pdu, &[]);
