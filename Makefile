@@ -2,7 +2,7 @@
 
 .PHONY: help demo test lint test-rest test-all test-long test-share list-share test-guest scale deps release sim
 .PHONY: sim-bugs sim-full sim-full-bugs model model-rules vhba-check chaos bench bench-api bench-lan bench-failover
-.PHONY: bench-vhba bench-vhba-guest bench-qos bench-cpu bench-web deb web grpcurl lab-deps bench-deps
+.PHONY: bench-vhba bench-vhba-guest bench-qos bench-cpu bench-web deb rpm web grpcurl lab-deps bench-deps
 
 # Installs sections of debian-packages.txt.
 DEPS = chaos-tests/scripts/deps
@@ -24,6 +24,7 @@ help:
 	@echo 'make list-share      build the tests, and print those of that share; COMMIT=main, SHARE=3 or SHARE=all'
 	@echo 'make release         build optimised test binaries in target/release'
 	@echo 'make deb             build the Debian packages in target/debian; VERSION=0.5.0 overrides their version'
+	@echo 'make rpm             build the packages for Rocky Linux and RHEL 9 in target/rpm'
 	@echo 'make test-guest      test RDMA, Fibre Channel, TCMU and LIO under QEMU; TRIAL=rdma_cluster selects tests'
 	@echo 'make sim             simulate clusters with random faults on a virtual clock; SEEDS=1000, or SEED=7 for one run'
 	@echo 'make sim-bugs        check that the simulator finds each deliberate bug'
@@ -66,7 +67,7 @@ test-all:
 	@chaos-tests/scripts/test quick lint rest
 
 test-long: deps
-	@$(DEPS) deb containers ansible postgresql pacemaker diskless
+	@$(DEPS) deb rpm containers ansible postgresql pacemaker diskless
 	@STEPS='$(STEPS)' chaos-tests/scripts/test-long
 
 test-share: deps
@@ -107,6 +108,11 @@ deb:
 	@$(DEPS) build deb
 	@cargo build --release --locked -p twinrail
 	@node/debian/build target/release/twinrail target/debian $(VERSION)
+
+rpm:
+	@$(DEPS) build deb rpm
+	@cargo build --release --locked -p twinrail
+	@node/rpm/build target/release/twinrail target/rpm $(VERSION)
 
 SEEDS ?= 1000
 

@@ -11,7 +11,7 @@ mount -t devpts pts /dev/pts
 mount -t cgroup2 cgroup2 /sys/fs/cgroup
 echo +memory > /sys/fs/cgroup/cgroup.subtree_control
 mkdir -p /lib/modules
-ln -sfn "$exchange/../kernel/lib/modules/$(uname -r)" "/lib/modules/$(uname -r)"
+ln -sfn "$exchange"/../kernel*/lib/modules/"$(uname -r)" "/lib/modules/$(uname -r)"
 hostname guest
 ip link set lo up
 # What is missing here is said by what needs it.

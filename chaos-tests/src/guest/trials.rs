@@ -33,13 +33,14 @@ const fn trial(program: &'static str, tests: &'static str, verbs: &'static str, 
 
 /// The kernel datapath on Debian's own kernel, also in ESP. The RDMA rail itself between two devices; a whole cluster
 /// on such rails, and on one of them beside one of UDP; a disk under load through takeovers; vHBAs at LIO.
-const TRIALS: [Trial; 21] = [
+const TRIALS: [Trial; 22] = [
     trial("datapath", "forwarding::both_datapaths::", "", 600),
     trial("datapath", "forwarding::kernel::", "", 1500),
     trial("datapath", "forwarding::mtu::", "", 900),
     trial("datapath", "forwarding::networks::", "", 900),
     trial("datapath", "forwarding::qos::", "", 900),
     trial("lab", "esp::", "", 900),
+    trial("lab", "vlan_probes::an_lacp_bond", "", 900),
     trial("datapath", "verbs::", "", 450),
     trial("storage", "rdma::", "", 300),
     trial("lab", "rdma_cluster::", "AB", 900),
@@ -67,8 +68,8 @@ pub struct TrialOptions {
     #[arg(long)]
     rails: Option<String>,
     /// Tests to run: forwarding, esp, verbs, rdma, rdma_cluster, rdma_disks, qos, vhba_check, fibre_channel, lio,
-    /// scsi_disks, vhba, vhba_overlap, permits, pacemaker, or a subset such as verbs::delivery. iscsi_test_cu runs only
-    /// if named.
+    /// scsi_disks, vhba, vhba_overlap, permits, pacemaker, vlan_probes, or a subset such as verbs::delivery.
+    /// iscsi_test_cu runs only if named.
     only: Vec<String>,
 }
 

@@ -12,6 +12,7 @@ use twinrail_proto::domain::DirectorRole::Active;
 use crate::harness::in_lab;
 
 const PATIENCE: Duration = Duration::from_secs(30);
+const MEMBERS: [&str; 2] = ["first", "second"];
 
 #[test]
 fn vnics_avoid_a_port_without_their_vlan_also_after_the_leader_dies() -> Result<()> {
@@ -54,6 +55,61 @@ fn a_pair_reports_a_missing_vlan_and_moves_nothing() -> Result<()> {
         is_reported(&cli, "REASON_VLAN_PROBE_FAILED", "d1, d2 are lost on LAN prod: VLAN 20.")?;
         ensure!(cli.vnic("near", "eth0")?.home == home, "the vNIC's home or successors changed");
         Ok(())
+    })
+}
+
+/// Probes use one member of a bond, so the manual says to test each member by taking the other one down.
+#[test]
+#[ignore = "needs the bonding driver: `make test-guest` runs it"]
+fn an_lacp_bond_survives_a_member_and_reports_the_vlan_that_the_other_lacks() -> Result<()> {
+    in_lab(Layout::with_servers(2).in_user_space().calm(), |lab| {
+        connect_d3_by_lacp(lab)?;
+        let cli = deploy(lab, "d3", "vlan=10")?;
+        let is_on_d3 = |vnic| cli.vnic("near", vnic).map(|vnic| vnic.home() == "d3");
+        for member in MEMBERS {
+            lab.fabric.script(&format!("ip link set d3-{member} down"))?;
+            wait_for_members(lab, 1)?;
+            wait_until(PATIENCE, "a ping through the other member", || pings(lab))?;
+            lab.fabric.script(&format!("ip link set d3-{member} up"))?;
+            wait_for_members(lab, 2)?;
+        }
+        ensure!(is_on_d3("eth0")?, "the loss of one member moved a vNIC");
+
+        let chain = |hook| {
+            format!("chain {hook}_rules {{ type filter hook {hook} device d3-second priority 0; vlan id 20 drop; }};")
+        };
+        lab.fabric.script(&format!("nft 'table netdev member {{ {} {} }}'", chain("ingress"), chain("egress")))?;
+        lab.fabric.script("ip link set d3-first down")?;
+        is_reported(&cli, "REASON_VLAN_UNREACHABLE", "VLAN 20")?;
+        wait_until(PATIENCE, "a ping through another director", || Ok(!is_on_d3("eth0")? && pings(lab)?))?;
+        ensure!(is_on_d3("eth1")?, "an unaffected vNIC moved");
+
+        let mode_is_reported = |list: &Value| list.to_string().contains("REASON_LAN_PORT_BOND_MODE");
+        ensure!(!cli.run("problem list")?.contains("is a bond"), "the mode 802.3ad is reported");
+        lab.namespace("d1")?.script("ip link add rotating up type bond mode balance-rr")?;
+        cli.run("lan create other --uplink d1=rotating")?;
+        cli.wait_until("problem list", PATIENCE, mode_is_reported).map(drop)
+    })
+}
+
+/// Replaces the LAN cable of d3 by two, with a bond at each end.
+fn connect_d3_by_lacp(lab: &Lab) -> Result<()> {
+    let (director, bond) = (lab.namespace("d3")?, "type bond mode 802.3ad lacp_rate fast miimon 100");
+    director.ip(&format!("link delete lan0\nlink add lan0 up {bond}"))?;
+    lab.fabric.ip(&format!("link add d3-lan up master lan {bond}"))?;
+    for member in MEMBERS {
+        let cable = format!("link add d3-{member} type veth peer name {member} netns {}", director.name());
+        lab.fabric.ip(&format!("{cable}\nlink set d3-{member} master d3-lan"))?;
+        director.ip(&format!("link set {member} master lan0"))?;
+    }
+    wait_for_members(lab, 2)
+}
+
+fn wait_for_members(lab: &Lab, count: usize) -> Result<()> {
+    wait_until(PATIENCE, &format!("{count} members that LACP has enabled"), || {
+        let members = lab.namespace("d3")?.script("ip -details link show master lan0 | sed -n '/LOWER_UP/,+2p'")?;
+        Ok(members.matches("ad_actor_oper_port_state_str <active,short_timeout,aggregating,in_sync,collecting").count()
+            == count)
     })
 }
 

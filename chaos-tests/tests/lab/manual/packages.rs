@@ -21,6 +21,20 @@ fn an_application_survives_restarts_package_upgrades_and_reboots() -> Result<()>
     })
 }
 
+#[test]
+#[ignore = "it downloads Debian and boots four containers: `make test-long` runs it"]
+fn a_cluster_works_beside_firewalld_and_the_network_managers() -> Result<()> {
+    let _turn = remnants::turn()?;
+    let page = read_page("getting-started.md")? + include_str!("network_managers.md");
+    Lab::with(Layout { san: true, ..Layout::with_servers(1).short_timeouts() }, |lab| {
+        let mut build = Command::new(format!("{SOURCE}/node/debian/build"));
+        build.arg(lab.programs.twinrail()?).arg(lab.run_dir().join("share"));
+        shell::run(build.env("DPKG_DEB_COMPRESSOR_TYPE", "none"))?;
+        let _array = array_for(lab, &page, 16)?;
+        run_page(lab, &page)
+    })
+}
+
 fn build_packages(lab: &Lab) -> Result<()> {
     copy_as_other_build(lab.programs.twinrail()?, &lab.run_dir().join("next"))?;
     let script = r#"export DPKG_DEB_COMPRESSOR_LEVEL=0; "$0" "$1" share; "$0" next share/next 99; lintian --allow-root --fail-on error share/*.deb >&2"#;

@@ -1,0 +1,9 @@
+<?xml version="1.0" encoding="utf-8"?>
+<service>
+  <short>Twinrail director</short>
+  <description>The ports that a director needs on both rails.</description>
+  <port protocol="tcp" port="7402"/>
+  <port protocol="udp" port="7403"/>
+  <port protocol="tcp" port="7404"/>
+  <port protocol="udp" port="7405"/>
+</service>

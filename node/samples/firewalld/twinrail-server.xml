@@ -1,0 +1,7 @@
+<?xml version="1.0" encoding="utf-8"?>
+<service>
+  <short>Twinrail server</short>
+  <description>The ports that a server needs on both rails.</description>
+  <port protocol="udp" port="7403"/>
+  <port protocol="udp" port="7405"/>
+</service>
