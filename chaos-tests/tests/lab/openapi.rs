@@ -3,7 +3,7 @@
 
 use std::process::Command;
 
-use anyhow::Result;
+use anyhow::{Result, ensure};
 use twinrail_lab::{Layout, shell};
 
 use crate::harness::for_sites_in;
@@ -18,14 +18,13 @@ fn schemathesis_finds_no_fault() -> Result<()> {
         cli.run("profile deploy shop --server s1")?;
         let (directory, endpoint) = (lab.run_dir().display(), lab.endpoint("d1")?);
         let config = format!("{SOURCE}/chaos-tests/tests/lab/schemathesis.toml");
-        let run = format!("{} --config-file {config} run {endpoint}/openapi.json", program.trim());
-        println!(
-            "{}",
-            lab.script(
-                "d1",
-                &format!("cd {directory}; no_proxy='*' {run} > schemathesis.log && tail -n 20 schemathesis.log")
-            )?
-        );
+        let tls =
+            "--tls-verify operator/ca.crt --request-cert operator/client.crt --request-cert-key operator/client.key";
+        let run = format!("{} --config-file {config} run {endpoint}/openapi.json {tls}", program.trim());
+        let script = format!("cd {directory}; no_proxy='*' {run} > schemathesis.log; tail -n 20 schemathesis.log");
+        let summary = lab.script("d1", &script)?;
+        println!("{summary}");
+        ensure!(summary.contains(" passed"), "no request was sent");
         cli.run("cluster show").map(drop)
     })
 }
