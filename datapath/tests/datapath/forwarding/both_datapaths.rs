@@ -187,7 +187,10 @@ impl Site {
         // These count by the clock.
         let is_timed =
             |name: &str| ["sent", "received", "unknown_peer"].contains(&name) || name.ends_with("hold_expired");
-        let of_frames = counters.filter(|(name, _)| !is_timed(name));
+        // These include the multicast queries of announcements, whose number varies on an emulated machine. The
+        // delivered frames are compared in any case.
+        let has_queries = |name: &str| is_emulated() && (name.ends_with(":to") || name.ends_with(":to-octets"));
+        let of_frames = counters.filter(|(name, _)| !is_timed(name) && !has_queries(name));
         (self.received.clone(), of_frames.map(|(name, count)| (name.to_owned(), count.to_owned())).collect())
     }
 }
