@@ -30,7 +30,7 @@ Set it up with "twinrail server join". Upgrading this package restarts the
 agent, which keeps the interfaces and disks.
 
 %install
-cp -a %{stage}/root/. %{buildroot}
+cp -a %{stage}/tree/. %{buildroot}
 
 %posttrans
 if [ -d /run/systemd/system ]; then
