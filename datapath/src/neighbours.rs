@@ -61,7 +61,7 @@ pub fn probe_address(device: &str, address: IpAddr) -> io::Result<Option<MacByte
     Ok(None)
 }
 
-/// The frame's source, if the frame claims the address. So does another host's probe for it (RFC 5227, 2.1.1, and
+/// The frame's source, if the frame claims the address. Another host's probe is also a claim (RFC 5227, 2.1.1, and
 /// RFC 4862, 5.4.3).
 fn owner_in(frame: &[u8], address: IpAddr) -> Option<MacBytes> {
     let (header, packet) = frame.split_at_checked(14)?;

@@ -7,10 +7,10 @@ const HEADER_BYTES: u32 = 4;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Ipoib {
-    /// Of its port.
+    /// The GUID of the device's InfiniBand port.
     pub guid: [u8; 8],
     pub pkey: Option<u16>,
-    /// The largest InfiniBand MTU that the device shows to pass, as verbs code it. In datagram mode, the device cannot
+    /// The largest InfiniBand MTU that fits the device's MTU, as an `ibv_mtu`. In datagram mode, the device cannot
     /// exceed the MTU that the subnet manager has set for the whole partition.
     pub mtu: Option<u8>,
 }

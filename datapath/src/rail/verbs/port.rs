@@ -102,7 +102,7 @@ impl LocalPort {
         Ok(())
     }
 
-    /// For operators. Fails if the port is not active.
+    /// Describes the port for an operator. Fails if the port is not active.
     pub fn describe(&self) -> io::Result<String> {
         let LinkState { lid, mtu } = self.link()?;
         let text = format!(

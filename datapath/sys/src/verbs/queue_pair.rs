@@ -63,7 +63,7 @@ pub struct Route {
     pub link_layer: LinkLayer,
     /// The GID that packets come from; None: the subnet alone (LIDs).
     pub gid_index: Option<u8>,
-    /// Only with a GID. On InfiniBand, 1 means that the peer is in the same subnet.
+    /// Applies only with a GID. On InfiniBand, 1 means that the peer is in the same subnet.
     pub hop_limit: u8,
     pub pkey_index: u16,
     pub service_level: u8,

@@ -71,7 +71,7 @@ fn is_first_use(source: MountSource, recorded: Option<&[Volume]>) -> bool {
     recorded.is_some_and(|volumes| volumes.iter().all(|volume| !volume.source.is_same_lun(source)))
 }
 
-/// No blocks are discarded, which is slow on a large LUN.
+/// The command does not discard blocks, because that is slow on a large LUN.
 fn command(kind: FileSystemType, device: &Path) -> Command {
     let (program, options): (_, &[&str]) = match kind {
         FileSystemType::Ext4 => ("mkfs.ext4", &["-E", "nodiscard"]),

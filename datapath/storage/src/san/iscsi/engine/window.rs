@@ -49,8 +49,8 @@ impl Window {
         self.exp_stat_sn = numbers.stat_sn;
     }
 
-    /// Takes over what a PDU says. TCP loses no status, so an unexpected StatSN only shows that the target counts in its
-    /// own way. A command that gets no status ends by its timeout.
+    /// Applies the sequence numbers of a PDU. TCP loses no status, so an unexpected StatSN only shows that the target
+    /// counts in its own way. A command that gets no status ends by its timeout.
     pub fn on_pdu(&mut self, pdu: &FromTarget) -> Result<(), Violation> {
         let numbers = pdu.numbers();
         if !matches!(pdu, FromTarget::DataIn(data) if data.status.is_none()) {
