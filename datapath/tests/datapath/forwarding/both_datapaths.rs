@@ -41,8 +41,11 @@ const TAGS: [[u8; 4]; 7] = [
 
 pub(super) const MARK: &[u8] = b"\x88\xb5case";
 
+/// The source MAC of the director's multicast queries.
+const QUERIER: &[u8] = b"\x06twrqy";
+
 /// What each place has received, the LAN at 0; and the director's counters.
-type Outcome = (Vec<Vec<Vec<u8>>>, BTreeMap<String, String>);
+type Outcome = (Vec<Vec<Vec<u8>>>, BTreeMap<String, u64>);
 
 /// The machines stand first, so that they end while their network is still there.
 pub(super) struct Site {
@@ -51,6 +54,8 @@ pub(super) struct Site {
     /// The LAN's, then those of the adapters.
     pub sockets: Vec<PacketSocket>,
     pub received: Vec<Vec<Vec<u8>>>,
+    /// The share of multicast queries in the director's counters. Their number depends on timing.
+    queries: BTreeMap<String, u64>,
     _lab: Lab,
 }
 
@@ -58,8 +63,6 @@ pub(super) struct Site {
 fn the_same_frames_arrive_and_the_same_drops_are_counted() {
     let mut site = Site::new(MIXTURES[0], &ADAPTERS);
     let mut expected = site.carry(frames());
-    // The last multicast query is due a second after the vNICs came up.
-    std::thread::sleep(Duration::from_secs(3));
     while site.settled() != expected {
         expected = site.settled();
     }
@@ -128,7 +131,7 @@ impl Site {
         let mut director = start("director", "d1", 1, datapaths[0]);
         let mut servers = vec![start("server", "s1", 11, datapaths[1]), start("server", "s2", 12, datapaths[2])];
         director.obey("peer server s1 10.1.0.11,10.2.0.11\npeer server s2 10.1.0.12,10.2.0.12\nlan prod lan0");
-        // The multicast queries to a new vNIC are counted too, so none may be sent before its path is up.
+        // A multicast query that is sent before its path is up would count as a drop.
         director.obey("publish");
         servers.iter_mut().for_each(|it| it.obey("peer director d1 10.1.0.1,10.2.0.1\npublish"));
         eventually("all paths up", || director.tell("paths") == "s1/A=up s1/B=up s2/A=up s2/B=up");
@@ -154,10 +157,12 @@ impl Site {
         let devices = [("fabric".to_owned(), "far".to_owned())].into_iter().chain(devices);
         let sockets: Vec<_> =
             devices.map(|(machine, it)| lab.within(&machine, || PacketSocket::open(&it).unwrap())).collect();
-        Self { director, servers, received: vec![Vec::new(); sockets.len()], sockets, _lab: lab }
+        let received = vec![Vec::new(); sockets.len()];
+        Self { director, servers, received, queries: BTreeMap::new(), sockets, _lab: lab }
     }
 
     fn carry(&mut self, frames: impl Iterator<Item = (usize, Vec<u8>)>) -> Outcome {
+        self.discount_earlier_queries();
         for (from, frame) in frames {
             self.sockets[from].send(&frame).unwrap();
             std::thread::sleep(load().1);
@@ -165,14 +170,33 @@ impl Site {
         self.settled()
     }
 
-    /// Adds the frames with the mark that have come.
+    /// The sockets have missed the first queries. Nothing else has been sent to the vNICs yet.
+    fn discount_earlier_queries(&mut self) {
+        let mut counted = BTreeMap::new();
+        loop {
+            std::thread::sleep(Duration::from_millis(500));
+            self.receive();
+            let former = std::mem::replace(&mut counted, self.counters());
+            if former == counted {
+                break;
+            }
+        }
+        counted.retain(|name, _| name.ends_with(":to") || name.ends_with(":to-octets"));
+        self.queries = counted;
+    }
+
+    /// Adds the frames with the mark that have come, and counts the queries.
     pub fn receive(&mut self) {
         let (mut queue, mut buffer) = (ReceiveQueue::default(), [0; 2000]);
-        for (socket, frames) in self.sockets.iter().zip(&mut self.received) {
+        for (place, (socket, frames)) in self.sockets.iter().zip(&mut self.received).enumerate() {
             while queue.receive(socket, std::iter::once(&mut buffer[..])).is_ok() {
                 let message = queue.message(0);
                 let tag = message.tag.map(|it| [it.protocol, it.control].map(u16::to_be_bytes).concat());
                 let frame = [&buffer[10..22], &tag.unwrap_or_default(), &buffer[22..message.length]].concat();
+                if frame[6..12] == *QUERIER {
+                    *self.queries.entry(format!("{place}:to")).or_default() += 1;
+                    *self.queries.entry(format!("{place}:to-octets")).or_default() += frame.len() as u64;
+                }
                 frames.extend(frame.windows(MARK.len()).any(|it| it == MARK).then_some(frame));
             }
             frames.sort();
@@ -182,15 +206,20 @@ impl Site {
     fn settled(&mut self) -> Outcome {
         std::thread::sleep(Duration::from_millis(500));
         self.receive();
+        let mut counters = self.counters();
+        for (name, count) in &mut counters {
+            *count -= self.queries.get(name).unwrap_or(&0);
+        }
+        (self.received.clone(), counters)
+    }
+
+    fn counters(&mut self) -> BTreeMap<String, u64> {
         let counters = self.director.tell("counters");
         let counters = counters.split_whitespace().filter_map(|it| it.split_once('='));
         // These count by the clock.
         let is_timed =
             |name: &str| ["sent", "received", "unknown_peer"].contains(&name) || name.ends_with("hold_expired");
-        // These include the multicast queries of announcements, whose number varies on an emulated machine. The
-        // delivered frames are compared in any case.
-        let has_queries = |name: &str| is_emulated() && (name.ends_with(":to") || name.ends_with(":to-octets"));
-        let of_frames = counters.filter(|(name, _)| !is_timed(name) && !has_queries(name));
-        (self.received.clone(), of_frames.map(|(name, count)| (name.to_owned(), count.to_owned())).collect())
+        let of_frames = counters.filter(|(name, _)| !is_timed(name));
+        of_frames.map(|(name, count)| (name.to_owned(), count.parse().unwrap())).collect()
     }
 }
