@@ -93,7 +93,10 @@ pub fn connect(peer: RailAddresses) -> Findings {
         };
         let closed = connect(COMMAND_PORT).err().map(|error| format!("rail {rail}: {error}"));
         findings.report(Status::Error, "ports", &format!("rail {rail}: {COMMAND_PORT}/tcp is open"), closed);
-        let result = connect(INTERNAL_PORT).and_then(greet).and_then(|control| test(&mut findings, rail, control));
+        let result = connect(INTERNAL_PORT).and_then(greet).and_then(|control| {
+            findings.add(Status::Ok, "ports", format!("rail {rail}: {INTERNAL_PORT}/tcp is open"));
+            test(&mut findings, rail, control)
+        });
         report(&mut findings, rail, result);
     }
     findings

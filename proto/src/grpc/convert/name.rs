@@ -36,9 +36,12 @@ pub fn parse_reference(kind: ResourceKind, text: &str, at: &Path<'_>, problems: 
     match text.strip_prefix(collection).and_then(|rest| rest.strip_prefix('/')) {
         Some(name) => parse_name(name, at, problems),
         None => {
-            let got = if text.is_empty() { "nothing".to_owned() } else { format!("{text:?}") };
-            problems
-                .add(at, format!("expected the name of a {} in the form \"{collection}/…\", got {got}", kind.noun()));
+            let noun = kind.noun();
+            let problem = match text {
+                "" => format!("no {noun} is named; choose one (\"{collection}/…\" in the API)"),
+                _ => format!("expected the name of a {noun} in the form \"{collection}/…\", got {text:?}"),
+            };
+            problems.add(at, problem);
             None
         }
     }
