@@ -6,4 +6,7 @@
   <port protocol="udp" port="7403"/>
   <port protocol="tcp" port="7404"/>
   <port protocol="udp" port="7405"/>
+  <!-- IGMP keeps the multicast beacons flowing through snooping switches. ESP is for protect = "frames". -->
+  <protocol value="2"/>
+  <protocol value="50"/>
 </service>

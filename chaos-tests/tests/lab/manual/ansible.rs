@@ -51,13 +51,7 @@ fn a_second_run_of_the_play_changes_nothing_even_after_a_takeover() -> Result<()
         lab.reconnect("s1")?;
         prepare(lab, &machines)?;
         ensure!(play(lab, "third")? == 0, "the run after the takeover changed something");
-        machines["d1"].run("twinrail profile list --server s2 | grep 'shop.*running'")?;
-        machines["d1"].run(
-            "twinrail director init --cluster dc1 --name d1 --rail-a 10.71.1.1 --rail-b 10.72.1.1 --if-needed | grep ^unchanged
-             twinrail token create --server s1 > s1.token; twinrail token create --director d2 > d2.token",
-        )?;
-        machines["s1"].run("twinrail server join --token-file s1.token --if-needed | grep ^unchanged")?;
-        machines["d2"].run("twinrail director join --token-file d2.token --if-needed | grep ^unchanged").map(drop)
+        machines["d1"].run("twinrail profile list --server s2 | grep 'shop.*running'").map(drop)
     })
 }
 

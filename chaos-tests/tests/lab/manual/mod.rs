@@ -39,6 +39,10 @@ fn getting_started_leads_to_a_secure_cluster_a_vnic_and_a_mounted_disk() -> Resu
                 example.run(|script| run(lab, Some(machine), &(include_str!("machine.sh").to_owned() + script)))?;
             }
         }
+        for (machine, join) in [("d2", "director join --token-file d2"), ("s1", "server join --token-file s1")] {
+            let repeat = format!("{}twinrail {join}.token --if-needed", include_str!("machine.sh"));
+            ensure!(run(lab, Some(machine), &repeat)?.starts_with("unchanged"), "{machine} has joined again");
+        }
         let metrics = lab.metrics("d1")?;
         let insecure: Vec<_> = metrics.lines().filter(|it| it.starts_with("twinrail_insecure")).collect();
         ensure!(!insecure.is_empty() && insecure.iter().all(|it| it.ends_with(" 0.0")), "not secure: {insecure:?}");
