@@ -74,9 +74,9 @@ impl Lab {
         let namespace = self.namespace(server)?;
         let script = script(self.run_dir());
         let script = script.to_str().context("the run directory's path is not UTF-8")?;
-        let arguments = ["-i", device, "-f", "-q", "-n", "-t", TRIES, "-T", "1", "-s", script];
+        let arguments = ["udhcpc", "-i", device, "-f", "-q", "-n", "-t", TRIES, "-T", "1", "-s", script];
         namespace
-            .output("udhcpc", &arguments)
+            .output("busybox", &arguments)
             .with_context(|| format!("{device} on {server} got no address by DHCP"))?;
         address_of(namespace, device)?.with_context(|| format!("{device} on {server} has no address after DHCP"))
     }

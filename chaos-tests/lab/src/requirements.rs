@@ -5,12 +5,11 @@ use std::path::Path;
 use anyhow::{Result, bail};
 
 /// Programs, with the Debian package that has each (the list that `make deps` installs is `debian-packages.txt`).
-const PROGRAMS: [(&str, &str); 9] = [
+const PROGRAMS: [(&str, &str); 8] = [
     ("ip", "iproute2"),
     ("bridge", "iproute2"),
     ("dnsmasq", "dnsmasq-base"),
     ("iperf3", "iperf3"),
-    ("udhcpc", "udhcpc"),
     ("ethtool", "ethtool"),
     ("nft", "nftables"),
     ("busybox", "busybox"),

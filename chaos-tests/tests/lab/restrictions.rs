@@ -119,7 +119,7 @@ fn start_forbidden_traffic(lab: &Lab, filtered: &Card, isolated: &Card, other: &
         ("s1", ROGUE_ROUTER.to_owned()),
         (
             LAN_HOST_NAME,
-            "while :; do timeout 1 udhcpc -i lan0 -f -n -q -t 1 -T 1 -s /bin/true; sleep 0.2; done".to_owned(),
+            "while :; do timeout 1 busybox udhcpc -i lan0 -f -n -q -t 1 -T 1 -s /bin/true; sleep 0.2; done".to_owned(),
         ),
     ];
     let start = |(number, (machine, line)): (usize, &(&str, String))| {

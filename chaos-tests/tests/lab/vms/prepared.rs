@@ -29,7 +29,7 @@ fn only_the_guest_moves_a_prepared_profile() -> Result<()> {
         ensure!(size.trim() == super::boot_disk::SIZE.to_string(), "the prepared disk has {size} bytes");
         lab.script("s2", &format!("! {}", io("-c 'read 0 512'")))?;
         lab.script("s2", &format!("! timeout 1 {}", io("-c 'read 1M 512'")))?;
-        lab.script("s2", "! udhcpc -i twr_v1 -n -t 1 -T 1 -s /bin/true")?;
+        lab.script("s2", "! busybox udhcpc -i twr_v1 -n -t 1 -T 1 -s /bin/true")?;
         lab.script("s1", &io("-c 'write -P 1 0 8k'"))?;
         cli.must_fail("profile undeploy vm1", "cancel that move first")?;
 
