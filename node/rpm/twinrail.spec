@@ -1,4 +1,5 @@
 # The script `build` defines `stage` and `twinrail_version`. The scriptlets do what those in ../debian do.
+# None may fail: rpm would keep that package, but still erase the program that it needs.
 %global __os_install_post %{nil}
 %global _build_id_links none
 
@@ -35,36 +36,45 @@ cp -a %{stage}/tree/. %{buildroot}
 %posttrans
 if [ -d /run/systemd/system ]; then
     systemctl daemon-reload
-    systemctl try-restart twinrail-web.service
+    systemctl try-restart twinrail-web.service || :
 fi
 
 %preun
 if [ "$1" = 0 ] && [ -d /run/systemd/system ]; then
-    systemctl disable --now twinrail-web.service
+    systemctl disable --now twinrail-web.service || :
 fi
 
 %posttrans director
 if [ -d /run/systemd/system ]; then
     systemctl daemon-reload
     /usr/lib/systemd/systemd-sysctl --prefix=/net/ipv4/neigh/default --prefix=/net/ipv6/neigh/default
+    if systemctl is-active --quiet twinrail-director; then
+        echo "The director was not restarted. When all directors have this version, run: twinrail cluster upgrade"
+    fi
 fi
 
 %preun director
 if [ "$1" = 0 ] && [ -d /run/systemd/system ]; then
-    systemctl disable --now twinrail-backup.timer twinrail-director.service twinrail-namespace.service
+    systemctl stop twinrail-backup.service
+    systemctl disable --now twinrail-backup.timer twinrail-director.service twinrail-namespace.service || :
 fi
 
 %posttrans server
 if [ -d /run/systemd/system ]; then
     systemctl daemon-reload
-    systemctl try-restart twinrail-server.service
+    systemctl try-restart twinrail-server.service || :
 fi
 
 # Naming twinrail-devices waits until the disks are flushed, which needs the program.
 %preun server
 if [ "$1" = 0 ] && [ -d /run/systemd/system ]; then
-    systemctl disable twinrail-server.service
-    systemctl stop twinrail-server.service twinrail-devices.service
+    systemctl disable twinrail-server.service twinrail-wait.service
+    systemctl stop twinrail-server.service twinrail-devices.service || :
+fi
+
+%postun
+if [ -d /run/systemd/system ]; then
+    systemctl daemon-reload || :
 fi
 
 %files -f %{stage}/twinrail.files
