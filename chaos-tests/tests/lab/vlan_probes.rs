@@ -107,7 +107,7 @@ fn connect_d3_by_lacp(lab: &Lab) -> Result<()> {
 
 fn wait_for_members(lab: &Lab, count: usize) -> Result<()> {
     wait_until(PATIENCE, &format!("{count} members that LACP has enabled"), || {
-        let members = lab.namespace("d3")?.script("ip -details link show master lan0 | sed -n '/LOWER_UP/,+2p'")?;
+        let members = lab.namespace("d3")?.script("ip -details link show master lan0 | sed -n '/LOWER_UP/,+3p'")?;
         Ok(members.matches("ad_actor_oper_port_state_str <active,short_timeout,aggregating,in_sync,collecting").count()
             == count)
     })
