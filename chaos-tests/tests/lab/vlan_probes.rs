@@ -62,7 +62,9 @@ fn a_pair_reports_a_missing_vlan_and_moves_nothing() -> Result<()> {
 #[test]
 #[ignore = "needs the bonding driver: `make test-guest` runs it"]
 fn an_lacp_bond_survives_a_member_and_reports_the_vlan_that_the_other_lacks() -> Result<()> {
-    in_lab(Layout::with_servers(2).in_user_space().calm(), |lab| {
+    // In the guest, the default layout has only one server.
+    let layout = Layout::of(&[("d1", Active), ("d2", Active), ("d3", Active)], 2);
+    in_lab(layout.in_user_space().calm(), |lab| {
         connect_d3_by_lacp(lab)?;
         let cli = deploy(lab, "d3", "vlan=10")?;
         let is_on_d3 = |vnic| cli.vnic("near", vnic).map(|vnic| vnic.home() == "d3");
