@@ -1,6 +1,8 @@
 //! Power cuts of a home director, leader and follower in turn, with checks of gaps, connections, MACs, homes and
 //! epochs. Also a leader whose process ends.
 
+use std::time::Duration;
+
 use anyhow::{Context, Result, ensure};
 use twinrail_lab::cluster::ELECTS_WITHIN;
 use twinrail_lab::scenario::{Scenario, flowed_on, longest_gap_ms, wait_until};
@@ -11,6 +13,7 @@ use crate::harness::{in_lab, with_traffic};
 /// Each of the leader and of another one, twice.
 const CUTS: usize = 4;
 const MANY_CUTS: usize = 20;
+const COMMITTED_WITHIN: Duration = Duration::from_secs(5);
 
 #[test]
 fn servers_keep_their_traffic_through_power_cuts() -> Result<()> {
@@ -93,8 +96,9 @@ fn cut(scenario: &mut Scenario, leader: bool) -> Result<u64> {
     // Sticky homes: after some cuts nobody, or everybody, may live with the leader.
     let lost = homes.iter().find(fits).or(homes.first()).context("nothing is watched")?.clone();
     let windows = scenario.lose_director(&lost)?;
-    let vnics = scenario.cli()?.wait_for_homes(std::time::Duration::from_secs(5))?;
-    ensure!(vnics.iter().all(|vnic| vnic.home() != lost), "a vNIC still has its home on {lost}: {vnics:?}");
+    // Traffic switches ahead of the commit, while the lost director still counts as alive.
+    wait_until(COMMITTED_WITHIN, "the failover's commit", || Ok(!scenario.homes()?.contains(&lost)))?;
+    scenario.cli()?.wait_for_homes(COMMITTED_WITHIN)?;
     scenario.lab.return_director(&lost)?;
     let moved: Vec<_> = windows.into_iter().zip(&homes).filter(|(_, home)| **home == lost).map(|it| it.0).collect();
     flowed_on(&format!("{lost} lost"), &moved)?;
