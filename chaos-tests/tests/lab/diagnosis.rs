@@ -50,14 +50,14 @@ fn doctor_finds_a_firewall_and_a_low_mtu_and_the_bundle_has_no_secrets() -> Resu
 /// The director has stopped in order, and the agent was killed.
 fn the_hosts_settings_are_restored(lab: &Lab, cli: &Cli) -> Result<()> {
     let settings =
-        |machine| lab.script(machine, "cd /proc/sys/net/ipv4/neigh/railA; cat retrans_time_ms ucast_solicit");
-    ensure!(settings("s1")? == "20\n150\n", "{}", settings("s1")?);
+        |machine| lab.script(machine, "cd /proc/sys/net/ipv4/neigh/railA; cat retrans_time_ms mcast_resolicit");
+    ensure!(settings("s1")? == "20\n147\n", "{}", settings("s1")?);
     lab.script(
         "s1",
         &format!("{} server leave --config {}/s1.toml", cli.program().display(), lab.run_dir().display()),
     )?;
     for machine in ["d1", "s1"] {
-        ensure!(settings(machine)? == "1000\n3\n", "{machine} has {}", settings(machine)?);
+        ensure!(settings(machine)? == "1000\n0\n", "{machine} has {}", settings(machine)?);
     }
     Ok(())
 }
