@@ -31,6 +31,17 @@ impl Disk {
         Self { mounts, vhbas: Some(vhbas), world, lun, mount_point }
     }
 
+    /// Writes an MBR with one Linux partition, and tells the kernel about it.
+    fn add_partition(&self, first_sector: u32, sectors: u32) {
+        let mut mbr = [0; 512];
+        mbr[450] = 0x83;
+        mbr[454..458].copy_from_slice(&first_sector.to_le_bytes());
+        mbr[458..462].copy_from_slice(&sectors.to_le_bytes());
+        mbr[510..].copy_from_slice(&[0x55, 0xaa]);
+        std::fs::write(&self.lun.device, mbr).unwrap();
+        succeeds("partx", &["--update", &self.lun.device]);
+    }
+
     /// Mounts a new file system, and writes a file to it.
     fn write_file(&self, device: &str) {
         succeeds("mkfs.ext4", &["-q", "-F", device]);
@@ -72,7 +83,7 @@ fn clients_openers_and_stacked_devices_are_uses() {
 #[test]
 fn a_partition_in_another_namespace_is_found_and_flushed_even_after_a_lazy_unmount() {
     let disk = Disk::new(12);
-    succeeds("addpart", &[&disk.lun.device, "1", "2048", "65536"]);
+    disk.add_partition(2048, 65536);
     disk.write_file(&format!("{}p1", disk.lun.device));
     assert_eq!(disk.uses(), [Use::Mounted(disk.mount_point.clone().into())]);
     let _open = File::open(disk.mounts.path(&disk.mount_point)).unwrap();
