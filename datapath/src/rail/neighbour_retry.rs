@@ -16,12 +16,12 @@ use crate::periodic::Periodic;
 /// How long the kernel waits before it asks again for a neighbour's link address, in ms. Its default is a second, and a
 /// first request that is lost while a rail returns would keep the path down for that long.
 const RETRY_MS: u32 = 20;
-/// The broadcast requests that follow three unanswered unicast ones, before a known neighbour is given up. Without them,
-/// the short interval would drop it after 60 ms instead of 3 s, and ARP pauses for longer than that while a subnet
-/// manager takes over.
+/// The number of broadcast requests that the kernel sends to a known neighbour after three unanswered unicast ones.
+/// Without them, the short interval would drop the neighbour after 60 ms instead of 3 s, and ARP pauses for longer than
+/// 60 ms while a subnet manager takes over.
 ///
-/// More unicast requests are no alternative: a search that is running when `ucast_solicit` is raised sends them all to
-/// an empty link address, and finds nothing for seconds.
+/// Do not raise `ucast_solicit` instead: a search that is already running would send the additional requests to an
+/// empty link address, and find nothing for seconds.
 const FURTHER_REQUESTS: u32 = 147;
 /// The key of each setting, its value, and the values that need no change.
 const SETTINGS: [(&str, u32, RangeInclusive<u32>); 2] =
