@@ -124,6 +124,14 @@ impl Scenario {
         self.windows(at)
     }
 
+    /// Waits until the failover is committed, and every vNIC has a live home. Traffic switches before the commit, so
+    /// the API can still name the lost director as a home when `lose_director` returns.
+    pub fn wait_for_failover(&self, lost: &str, patience: Duration) -> Result<Vec<Vnic>> {
+        let cli = self.cli()?;
+        wait_until(patience, "the failover's commit", || Ok(cli.vnics()?.iter().all(|vnic| vnic.home() != lost)))?;
+        cli.wait_for_homes(patience)
+    }
+
     /// Cuts both rail cables of a home, waits until everything is at home elsewhere and flows again, and connects it again.
     pub fn lose_cables_of_a_home(&mut self) -> Result<()> {
         let lost = self.first_home()?;

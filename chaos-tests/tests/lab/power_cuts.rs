@@ -96,9 +96,7 @@ fn cut(scenario: &mut Scenario, leader: bool) -> Result<u64> {
     // Sticky homes: after some cuts nobody, or everybody, may live with the leader.
     let lost = homes.iter().find(fits).or(homes.first()).context("nothing is watched")?.clone();
     let windows = scenario.lose_director(&lost)?;
-    // Traffic switches ahead of the commit, while the lost director still counts as alive.
-    wait_until(COMMITTED_WITHIN, "the failover's commit", || Ok(!scenario.homes()?.contains(&lost)))?;
-    scenario.cli()?.wait_for_homes(COMMITTED_WITHIN)?;
+    scenario.wait_for_failover(&lost, COMMITTED_WITHIN)?;
     scenario.lab.return_director(&lost)?;
     let moved: Vec<_> = windows.into_iter().zip(&homes).filter(|(_, home)| **home == lost).map(|it| it.0).collect();
     flowed_on(&format!("{lost} lost"), &moved)?;

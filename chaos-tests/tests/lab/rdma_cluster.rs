@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use twinrail_lab::measure::clock;
-use twinrail_lab::scenario::{Scenario, flowed_on, wait_until};
+use twinrail_lab::scenario::{Scenario, flowed_on};
 use twinrail_lab::setting::setting;
 use twinrail_lab::traffic::{iperf, ping};
 use twinrail_lab::{Layout, Segment, rdma, remnants};
@@ -90,7 +90,5 @@ fn lose_cable(scenario: &mut Scenario, rail: Rail) -> Result<()> {
 fn lose_power(scenario: &mut Scenario) -> Result<()> {
     let lost = scenario.first_home()?;
     scenario.lose_director(&lost)?;
-    // Traffic switches ahead of the commit, while the lost director still counts as alive.
-    wait_until(HEALS_WITHIN, "the failover's commit", || Ok(!scenario.homes()?.contains(&lost)))?;
-    scenario.cli()?.wait_for_homes(HEALS_WITHIN).map(drop)
+    scenario.wait_for_failover(&lost, HEALS_WITHIN).map(drop)
 }

@@ -62,6 +62,7 @@ fn a_port_that_only_just_came_back_is_better_than_none() -> Result<()> {
         })?;
         let windows = scenario.lose_director(home)?;
         flowed_on("the last port but one that settles", &windows)?;
+        scenario.wait_for_failover(home, DONE_WITHIN)?;
         ensure!(scenario.homes()?.iter().all(|it| it == flapping), "homes are {:?}", scenario.homes()?);
         scenario.lab.check_flights().map(drop)
     })

@@ -216,7 +216,7 @@ impl Story {
             longest_gap_ms(of(true)) <= POWER_CUT_GAP,
             &format!("its vNICs recovered within {POWER_CUT_GAP} ms"),
         );
-        let vnics = self.scenario.cli()?.wait_for_homes(APPEARS_WITHIN)?;
+        let vnics = self.scenario.wait_for_failover(director, APPEARS_WITHIN)?;
         step.promise(vnics.iter().all(|vnic| vnic.home() != director), "every vNIC has one running home director");
         Ok(())
     }
