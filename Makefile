@@ -23,7 +23,7 @@ help:
 	@echo 'make test-share      run the share of the ignored tests that CI runs for this commit; SHARE=3 selects another'
 	@echo 'make list-share      build the tests, and print those of that share; COMMIT=main, SHARE=3 or SHARE=all'
 	@echo 'make release         build optimised test binaries in target/release'
-	@echo 'make deb             build the Debian packages in target/debian; VERSION=0.5.0 overrides their version'
+	@echo 'make deb             build the Debian packages in target/debian; VERSION=0.6.0 overrides their version'
 	@echo 'make rpm             build the packages for Rocky Linux and RHEL 9 in target/rpm'
 	@echo 'make test-guest      test RDMA, Fibre Channel, TCMU and LIO under QEMU; TRIAL=rdma_cluster selects tests'
 	@echo 'make sim             simulate clusters with random faults on a virtual clock; SEEDS=1000, or SEED=7 for one run'

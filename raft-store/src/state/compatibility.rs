@@ -2,8 +2,8 @@
 //!
 //! * A [`Vocabulary`] is the set of commands that a director can decode. Each director reports its own, and the leader
 //!   proposes an operation only when all directors support it and, from 0.3 on, the operator has finalised the upgrade.
-//! * The [`rules`] level selects how a command is applied. The leader writes the highest level that all directors
-//!   support and that is finalised into each command, so every later version replays the log with the same result.
+//! * The [`rules`] level selects how a command is applied. The leader writes the finalised level into each command,
+//!   so every later version replays the log with the same result.
 //!
 //! | release | vocabulary                      | rules                     |
 //! |---------|---------------------------------|---------------------------|
@@ -12,6 +12,7 @@
 //! | 0.3     | 13, [`Vocabulary::RELEASE_0_3`] | 6, [`rules::SHARED_WWNN`] |
 //! | 0.4     | 14, [`Vocabulary::RELEASE_0_4`] | 7, [`rules::RESERVED_GATEWAYS`] |
 //! | 0.5     | 15, [`Vocabulary::RELEASE_0_5`] | 8, [`rules::REPLACED_MACHINES`] |
+//! | 0.6     | 16, [`Vocabulary::RELEASE_0_6`] | 9, [`rules::RELEASE_0_6`] |
 //!
 //! Each level includes all lower ones. The levels between 0.1 and 0.2 were first released together, in 0.2. The numbers
 //! are stored in logs and sent between directors, so they must never change. A new rules level needs a vocabulary that
@@ -62,7 +63,9 @@ impl Vocabulary {
     /// memory and priorities, directors beside servers, the maintenance of servers, API tokens, tasks that succeed
     /// late, mounts that format a blank LUN, and rules for ICMP errors.
     pub const RELEASE_0_5: Self = Self(15);
-    pub const NEWEST: Self = Self::RELEASE_0_5;
+    /// The commands and fields that 0.6 adds.
+    pub const RELEASE_0_6: Self = Self(16);
+    pub const NEWEST: Self = Self::RELEASE_0_6;
 
     /// The highest rules level that a director with this vocabulary implements.
     pub fn rules(self) -> u8 {
@@ -103,11 +106,14 @@ pub mod rules {
     pub const DISPLACEMENTS: u8 = REPLACED_MACHINES;
     /// The audit entry of an update names the fields that changed.
     pub const AUDITED_FIELDS: u8 = REPLACED_MACHINES;
+    /// All results that 0.6 changes.
+    pub const RELEASE_0_6: u8 = 9;
     pub const NEWEST: u8 = super::RULES[0].1;
 }
 
 /// Each rules level with the vocabulary that introduced it, newest first.
-const RULES: [(Vocabulary, u8); 8] = [
+const RULES: [(Vocabulary, u8); 9] = [
+    (Vocabulary::RELEASE_0_6, rules::RELEASE_0_6),
     (Vocabulary::RELEASE_0_5, rules::REPLACED_MACHINES),
     (Vocabulary::RELEASE_0_4, rules::RESERVED_GATEWAYS),
     (Vocabulary::SHARED_WWNN, rules::SHARED_WWNN),
@@ -124,7 +130,7 @@ mod tests {
 
     #[test]
     fn released_vocabularies_keep_their_rules() {
-        let levels: Vec<u8> = (0..=Vocabulary::RELEASE_0_4.0).map(|it| Vocabulary(it).rules()).collect();
-        assert_eq!(levels, [0, 0, 0, 1, 1, 2, 3, 4, 4, 5, 5, 6, 6, 6, 7]);
+        let levels: Vec<u8> = (0..=Vocabulary::RELEASE_0_5.0).map(|it| Vocabulary(it).rules()).collect();
+        assert_eq!(levels, [0, 0, 0, 1, 1, 2, 3, 4, 4, 5, 5, 6, 6, 6, 7, 8]);
     }
 }
