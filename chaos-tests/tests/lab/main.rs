@@ -87,7 +87,6 @@ mod swapped_rails;
 mod tasks;
 mod telemetry;
 mod traffic;
-mod upgrade;
 mod uplink_cuts;
 mod vhba_ahead;
 mod vhba_bad_input;

@@ -1,4 +1,4 @@
-//! `cluster upgrade`, and upgrades from earlier releases with a rollback, under TCP traffic, disk I/O and API writes.
+//! `cluster upgrade`, and an upgrade from the previous release with a rollback, under TCP traffic, disk I/O and API writes.
 
 use std::os::unix::fs::{PermissionsExt, symlink};
 use std::path::{Path, PathBuf};
@@ -13,8 +13,6 @@ use twinrail_lab::programs::{build_release, copy_as_other_build, version_of};
 use twinrail_lab::scenario::{RETURNS_WITHIN, Scenario, flowed_on, longest_gap_ms, wait_until};
 use twinrail_lab::storage::{PROFILE, add_array};
 use twinrail_lab::{Cli, Lab, Layout, remnants, setting};
-
-use crate::upgrade::{replace, replace_director};
 
 const DIRECTORS: [&str; 3] = ["d1", "d2", "d3"];
 const STEP_WITHIN: Duration = Duration::from_secs(60);
@@ -102,67 +100,14 @@ fn wait_for_upgrade(cli: &Cli, words: &str) -> Result<String> {
     find(&cli.wait_until("task list --open", STEP_WITHIN, |tasks| find(tasks).is_some())?).context("no upgrade")
 }
 
+/// Upgrades a cluster with `cluster upgrade`, rolls it back, upgrades it again and finalises it.
 #[test]
-#[ignore = "it builds 0.2: `make test-long` runs it"]
-fn an_upgrade_from_0_2_can_be_rolled_back_until_it_is_finalised() -> Result<()> {
-    let _turn = remnants::turn()?;
-    setting::share();
-    let (old, mut lab) = (Some(build_release("4c43745")?), Lab::build(layout())?);
-    for machine in lab.layout.directors_and_servers() {
-        lab.launch(&machine)?.program = old.clone();
-    }
-    under_load(lab, |scenario| {
-        let (cli, new_feature) = (scenario.lab.cli("d1")?, "server update s1 --label rack=r1");
-        replace_director(scenario, "d1", None)?;
-        wait_until(RETURNS_WITHIN, "the refusal to restart 0.2", || {
-            Ok(cli.must_fail("cluster upgrade", "older than 0.3").is_ok())
-        })?;
-        cli.must_fail("cluster finalize", "does not support")?;
-        for director in ["d2", "d3"] {
-            replace_director(scenario, director, None)?;
-        }
-        replace(&mut scenario.lab, "s1", None)?;
-        wait_until(RETURNS_WITHIN, "the reminder", || Ok(cli.run("cluster show")?.contains("cluster finalize")))?;
-        wait_until(RETURNS_WITHIN, "the refusal of a new feature", || {
-            Ok(cli.must_fail(new_feature, "cluster finalize").is_ok())
-        })?;
-        cli.run_all([
-            "qos create gold --min 1Mbps",
-            "user create anna --role viewer",
-            "web login ui.example --user anna",
-        ])?;
-        for program in [old.clone(), None] {
-            replace(&mut scenario.lab, "s1", program.clone())?;
-            scenario.lab.wait_for_kernel("web-1")?;
-            for director in DIRECTORS {
-                replace_director(scenario, director, program.clone())?;
-                same_state(&scenario.lab)?;
-            }
-        }
-        cli.run_past_refusal("cluster finalize", "does not support", RETURNS_WITHIN)?;
-        cli.run_all([new_feature, "qos enforce"])?;
-        cli.wait_until("cluster show", RETURNS_WITHIN, |it| it["upgradeUnfinalized"].is_null()).map(drop)
-    })
-}
-
-#[test]
-#[ignore = "it builds 0.3: `make test-long` runs it"]
-fn from_0_3_and_back() -> Result<()> {
-    upgrade_and_roll_back("f94077c")
-}
-
-#[test]
-#[ignore = "it builds 0.4: `make test-long` runs it"]
-fn from_0_4_and_back() -> Result<()> {
-    upgrade_and_roll_back("71a04af")
-}
-
-/// Upgrades a cluster of this release with `cluster upgrade`, rolls it back, upgrades it again and finalises it.
-fn upgrade_and_roll_back(release: &str) -> Result<()> {
+#[ignore = "it builds 0.5: `make test-long` runs it"]
+fn from_0_5_and_back() -> Result<()> {
     // The build would starve other labs.
     let _turn = remnants::turn()?;
     setting::share();
-    let old = build_release(release)?;
+    let old = build_release("272c419")?;
     let mut lab = Lab::build(layout())?;
     let new = lab.programs.twinrail()?.to_owned();
     for director in DIRECTORS {
@@ -199,7 +144,9 @@ fn restart_directors_into(lab: &Lab, program: &Path) -> Result<()> {
 }
 
 fn restart_agent_into(lab: &mut Lab, program: &Path) -> Result<()> {
-    replace(lab, "s1", Some(program.to_owned()))?;
+    lab.stop("s1")?;
+    lab.launch("s1")?.program = Some(program.to_owned());
+    lab.start("s1")?;
     let version = version_of(program)?;
     lab.any_cli()?.wait_until("server show s1", RETURNS_WITHIN, |server| server.to_string().contains(&version))?;
     lab.wait_for_kernel("web-1")

@@ -267,16 +267,10 @@ impl Core {
         without.map(|(name, _)| name.clone()).collect()
     }
 
-    /// The rules level of new commands. A director cannot detect rules that it lacks, so all directors must have
-    /// reported them, and the level must be finalised, so that none is rolled back.
+    /// The rules level of new commands. A level is finalised only when all directors have it, and none can be rolled
+    /// back afterwards, so it does not matter which of them are running.
     pub fn rules(&self) -> u8 {
-        let finalised = self.state.read().level();
-        let told = self.peers.told.lock();
-        let members = self.members.all();
-        let others = members.values().filter(|it| it.id != self.own_id);
-        let known = others.map(|it| told.get(&it.id).and_then(|it| it.vocabulary).unwrap_or_default()).min();
-        let known = known.unwrap_or(Vocabulary::NEWEST);
-        known.min(finalised).rules()
+        self.state.read().level().rules()
     }
 
     /// Whether this leader has said that it cannot read what a client wants.
