@@ -78,7 +78,7 @@ impl San for Vhbas {
             server: self.server.clone(),
             adapter,
             incarnation: Incarnation::from_random(rand::random()),
-            timeouts: Timeouts::DEFAULT,
+            timeouts: Timeouts::BRIEF,
         });
         initiator.set_home(Some(home), now);
         let initiator = TcpInitiator::new(initiator, self.addresses.clone());

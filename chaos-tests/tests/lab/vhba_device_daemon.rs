@@ -140,6 +140,8 @@ fn a_profile_leaves_a_holder_without_an_agent_and_the_next_agent_ends_it() -> Re
         let (cli, lab) = (storage.cli()?, &mut storage.lab);
         ensure!(lab.device_daemon("s2")?.is_none(), "a server without vHBAs has a holder");
         let former = lab.export(&cli, 1)?;
+        // The first write needs the agent for its claim.
+        qemu_io(lab.namespace("s1")?, &nbd(&former), &["write -P 0xa5 0 64k"])?;
         lab.kill("s1")?;
         qemu_io(lab.namespace("s1")?, &nbd(&former), &["write -P 0x5a 0 64k", "flush"])?;
         let mut late = move_away_and_write(lab, &former)?;

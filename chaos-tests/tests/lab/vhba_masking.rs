@@ -71,9 +71,12 @@ fn a_write_waits_during(change: impl FnOnce(&str) -> String) -> Result<()> {
         cli.must_fail(&change, "LUN 1 is in use by 1 NBD client")?;
         cli.run(&format!("{change} --force"))?;
         array.power_on()?;
+        let is_refused = |vhba: &serde_json::Value| vhba["luns"][0]["reason"] == "REASON_VOLUME_CHANGED";
+        cli.wait_until(&format!("vhba show {VHBA}"), REFUSED_WITHIN, is_refused)?;
+        cli.run(&format!("vhba accept-volume {VHBA} 1"))?;
         writer.wait()?;
-        let there = || Ok(lab.export(&cli, 1).ok());
-        let disk = nbd(&eventually(REFUSED_WITHIN, "the other target's disk", there)?);
-        qemu_io(s1, &disk, &["read -P 0 0 1M"])
+        let is_there = |vhba: &serde_json::Value| !is_refused(vhba) && vhba["luns"][0]["export"].is_string();
+        cli.wait_until(&format!("vhba show {VHBA}"), REFUSED_WITHIN, is_there)?;
+        qemu_io(s1, &nbd(&lab.export(&cli, 1)?), &["read -P 0 0 1M"])
     })
 }

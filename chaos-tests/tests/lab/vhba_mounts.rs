@@ -1,4 +1,4 @@
-//! A mounted disk loses no data when its server shuts down, changes a rail address, or when its LUN grows.
+//! A mounted disk loses no data when its server shuts down or is reconfigured, or when its LUN vanishes or grows.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -8,8 +8,8 @@ use anyhow::{Context, Result, ensure};
 use rustix::process::{Signal, kill_process};
 use twinrail_lab::files::FileWriter;
 use twinrail_lab::scenario::wait_until;
-use twinrail_lab::storage::{LunView, Storage, TARGET, VHBA};
-use twinrail_lab::{Lab, Layout, Process, shell};
+use twinrail_lab::storage::{LunView, SAN, Storage, TARGET, VHBA};
+use twinrail_lab::{Cli, Lab, Layout, Process, shell};
 
 use crate::harness::with_disk;
 
@@ -99,22 +99,70 @@ fn the_device_daemon_is_exempt_from_the_oom_killer_and_leaves_no_link_if_killed(
 }
 
 #[test]
-fn a_mounted_disk_survives_a_new_rail_address_and_then_uses_it() -> Result<()> {
-    const NEW: &str = "10.71.1.199";
+fn a_disk_that_is_mounted_by_hand_survives_changes_around_it() -> Result<()> {
     with_device_node(|storage, link| {
-        let (cli, lab) = (storage.cli()?, &mut storage.lab);
-        let mut writer = FileWriter::start(lab, "s1", link)?;
+        let mut writer = FileWriter::start(&storage.lab, "s1", link)?;
         writer.wait_for_files(8)?;
-        lab.stop("s1")?;
-        lab.namespace("s1")?.script(&format!("ip -4 addr flush dev railA; ip addr add {NEW}/24 dev railA"))?;
-        lab.start_with("s1", |file| file["rails"]["a"] = NEW.into())?;
+        let unused = add_second_profile(storage, link)?;
+        lose_the_lun(storage, &unused)?;
         writer.wait_for_files(8)?;
-        cli.wait_until("server show s1", DONE_WITHIN, |it| it["rails"]["a"] == NEW)?;
+        change_settings(storage)?;
         writer.wait_for_files(8)?;
-        lab.namespace("s1")?.script("ip link set railB down")?;
-        writer.wait_for_files(8)?;
+        change_a_rail_address(storage, &mut writer)?;
         writer.finish().map(drop)
     })
+}
+
+/// It can read the disk, but not write it. Returns its link.
+fn add_second_profile(storage: &mut Storage, link: &Path) -> Result<PathBuf> {
+    let cli = storage.cli()?;
+    cli.run(&format!("profile create second --vhba hba0,san={SAN},wwn-pool=wwns"))?;
+    storage.array.admit(TARGET, &cli.vhba("second/hba0")?.wwpn)?;
+    cli.run("profile deploy second --server s1")?;
+    let second = link.ancestors().nth(3).context("no run directory")?.join("second/hba0/lun1");
+    wait_for_link(&second)?;
+    let dd = |operands: String| storage.lab.script("s1", &format!("dd {operands} bs=4096 count=1"));
+    dd(format!("if={} of=/dev/null iflag=direct", second.display()))?;
+    ensure!(dd(format!("if=/dev/zero of={} oflag=direct", second.display())).is_err(), "a second profile wrote");
+    wait_for_problem(&cli, "REASON_DISK_HAS_WRITER")?;
+    Ok(second)
+}
+
+/// The disk that is in use waits for its LUN, and the unused one is removed.
+fn lose_the_lun(storage: &mut Storage, unused: &Path) -> Result<()> {
+    let cli = storage.cli()?;
+    storage.array.remove_lun(TARGET, 1)?;
+    cli.run("vhba rescan second/hba0")?;
+    wait_until(DONE_WITHIN, "the removal of the unused disk", || Ok(!unused.is_symlink()))?;
+    wait_for_problem(&cli, "REASON_LUN_MISSING")?;
+    storage.array.present(TARGET, 1)
+}
+
+/// The timeout applies at once, and the mode needs a new device daemon.
+fn change_settings(storage: &mut Storage) -> Result<()> {
+    storage.lab.stop("s1")?;
+    storage.lab.start_with("s1", |file| {
+        let changes = [("io_timeout_s".to_owned(), 600.into()), ("socket_mode".to_owned(), "0660".into())];
+        file["vhba"].as_table_mut().expect("a table").extend(changes);
+    })?;
+    wait_for_problem(&storage.cli()?, "the new value of `vhba.socket_mode` is not applied")
+}
+
+fn change_a_rail_address(storage: &mut Storage, writer: &mut FileWriter) -> Result<()> {
+    const NEW: &str = "10.71.1.199";
+    let (cli, lab) = (storage.cli()?, &mut storage.lab);
+    lab.stop("s1")?;
+    lab.namespace("s1")?.script(&format!("ip -4 addr flush dev railA; ip addr add {NEW}/24 dev railA"))?;
+    lab.start_with("s1", |file| file["rails"]["a"] = NEW.into())?;
+    writer.wait_for_files(8)?;
+    cli.wait_until("server show s1", DONE_WITHIN, |it| it["rails"]["a"] == NEW)?;
+    writer.wait_for_files(8)?;
+    lab.namespace("s1")?.script("ip link set railB down")?;
+    writer.wait_for_files(8)
+}
+
+fn wait_for_problem(cli: &Cli, words: &str) -> Result<()> {
+    cli.wait_until("cluster show", DONE_WITHIN, |cluster| cluster["problemList"].to_string().contains(words)).map(drop)
 }
 
 #[test]

@@ -10,6 +10,7 @@ use twinrail_failover::agent::{AssignedAdapter, AssignedProfile, Assignment, Pha
 use twinrail_proto::domain::{
     AdapterId, DirectorId, Epoch, MacAddress, Mtu, Name, RailAddresses, Revision, Timing, VlanId,
 };
+use twinrail_proto::grpc::convert::read_lun_rules;
 use twinrail_proto::grpc::internal::v1 as wire;
 
 use super::application::{Assigned, Plans};
@@ -191,7 +192,7 @@ fn vhba(
     vm_user: Option<u32>,
     assigned: &mut BTreeMap<AdapterId, AssignedVhba>,
 ) -> Result<AssignedAdapter, MessageError> {
-    let wire::AssignedVhba { adapter, name, epoch, home, successors, carrying, lun_mask, .. } = vhba;
+    let wire::AssignedVhba { adapter, name, epoch, home, successors, carrying, lun_mask, lun_rules, .. } = vhba;
     let (mounted, adapter) = (mounts.iter().any(|it| it.adapter == adapter), AdapterId(adapter));
     assigned.insert(
         adapter,
@@ -202,6 +203,7 @@ fn vhba(
             bound_since,
             mounted,
             vm_user,
+            lun_rules: lun_rules.map(read_lun_rules),
         },
     );
     routed(adapter, epoch, home, successors, carrying)

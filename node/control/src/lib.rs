@@ -57,6 +57,7 @@ mod tests;
 mod uplinks;
 pub mod what_if;
 mod world;
+pub mod writers;
 
 pub use agents::{AgentEvent, CutOff, ServerPath};
 pub use changes::{Change, Losses, note, planned_change};

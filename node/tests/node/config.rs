@@ -38,8 +38,12 @@ fn mistakes_of_a_server_are_named() {
     let sample = std::fs::read_to_string("samples/server.toml").unwrap();
     for (from, to, expected) in [
         ("run_dir = \"/run", "run_dir = \"run", "vhba.run_dir: \"run/twinrail\" is not an absolute path"),
-        ("io_timeout_s = 60", "io_timeout_s = 0", "vhba.io_timeout_s: must be 1 to 86400"),
-        ("# array_timeout_s = 180", "array_timeout_s = 59", "vhba.array_timeout_s: must be io_timeout_s to 86400"),
+        ("# io_timeout_s = 60", "io_timeout_s = 0", "vhba.io_timeout_s: must be 1 to 86400"),
+        (
+            "# array_timeout_s = 180",
+            "io_timeout_s = 60\narray_timeout_s = 59",
+            "vhba.array_timeout_s: must be io_timeout_s to 86400",
+        ),
         ("\"0600\"", "\"0900\"", "\"0900\" is not a file mode"),
         ("\"0600\"", "\"4755\"", "\"4755\" is not a file mode"),
         ("socket_mode", "socket_modes", "unknown field `socket_modes`"),

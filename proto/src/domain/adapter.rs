@@ -4,7 +4,8 @@ use serde::{Deserialize, Serialize};
 
 use super::{
     AdapterId, AllowedMacs, Application, Claims, Description, Epoch, HostAddress, IpRoute, LunChoice, LunNumber,
-    MacAddress, Mtu, Name, OS_SERVICE, ProfileMove, Restrictions, Revision, ServiceState, VlanMode, Volume, Wwn,
+    LunRecord, MacAddress, Mtu, Name, OS_SERVICE, ProfileMove, Restrictions, Revision, ServiceState, VlanMode, Volume,
+    Wwn,
 };
 
 /// Where a vNIC's MAC comes from.
@@ -269,6 +270,8 @@ pub struct Profile {
     pub service_state: ServiceState,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub volumes: Vec<Volume>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub lun_records: Vec<LunRecord>,
     #[serde(default, skip_serializing_if = "Description::is_empty")]
     pub description: Description,
 }

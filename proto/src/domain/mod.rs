@@ -16,6 +16,7 @@ mod file_system;
 mod grace;
 mod identity;
 mod ip;
+mod lun_record;
 mod memory;
 mod mount_option;
 mod name;
@@ -51,6 +52,7 @@ pub use grace::{QuorumGrace, QuorumGraceError};
 pub use identity::{IdentityError, MacAddress, Wwn};
 pub use ip::{HostAddress, IpError, IpRoute, Prefix, addresses_in};
 pub use ipnet::IpNet;
+pub use lun_record::{FoundLun, LunClaims, LunRecord, LunRule, LunRules};
 pub use memory::{Memory, MemoryError};
 pub use mount_option::{MountOption, MountOptionError};
 pub use name::{Name, NameError};
@@ -72,7 +74,7 @@ pub use task::{Goal, Task, TaskEnd, TaskResult};
 pub use timing::Timing;
 pub use upgrade::{Upgrade, UpgradeStep};
 pub use uplink::UplinkState;
-pub use volume::{MountSource, ROOT_MOUNT, Volume};
+pub use volume::{MountSource, ROOT_MOUNT, Volume, describe_volume, is_same_volume, is_worldwide_volume};
 
 /// Milliseconds since the Unix epoch, as the director that proposed a command read its wall clock.
 pub type UnixMillis = u64;

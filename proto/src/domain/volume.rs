@@ -22,6 +22,24 @@ pub struct Volume {
     pub source: MountSource,
     /// The cluster-wide name of the disk. `None`: an operator has accepted the volume that the server finds next.
     pub name: Option<String>,
+    /// Set when a mount with a local name gets another source: as in [`LunRecord::target`](super::LunRecord::target).
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub target: Option<String>,
+}
+
+/// Whether no volume of any other array has this name.
+pub fn is_worldwide_volume(name: &str) -> bool {
+    !name.contains('/')
+}
+
+/// Compares two names of the form `DESIGNATOR/UUID/FINGERPRINT`. A part that is empty or absent is unknown.
+pub fn is_same_volume(recorded: &str, found: &str) -> bool {
+    recorded.split('/').zip(found.split('/')).all(|(before, now)| before == now || before.is_empty() || now.is_empty())
+}
+
+pub fn describe_volume(name: &str) -> String {
+    let parts = name.split('/').zip(["", "UUID ", "fingerprint "]).filter(|(part, _)| !part.is_empty());
+    format!("[{}]", parts.map(|(part, label)| format!("{label}{part}")).collect::<Vec<_>>().join(", "))
 }
 
 impl MountSource {
@@ -42,5 +60,27 @@ impl Profile {
             mounts.filter_map(|(name, mount)| Some((name.as_str(), source(&mount.vhba, mount.lun, mount.partition)?)));
         let root = self.vhbas.iter().find_map(|(name, vhba)| Some((ROOT_MOUNT, source(name, vhba.luns.boot?, None)?)));
         mounts.chain(root).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_volume_has_changed_if_any_known_part_of_its_name_has() {
+        for (recorded, found, expected) in [
+            ("naa.61", "naa.61", true),
+            ("naa.61", "naa.62", false),
+            ("naa.31/a", "naa.31/a", true),
+            ("naa.31/a", "naa.31/b", false),
+            ("naa.31/a", "naa.32/a", false),
+            ("naa.31/a/1", "naa.31//2", false),
+            ("naa.31/a", "naa.31/a/1", true),
+            ("/a", "naa.31/a", true),
+            ("naa.31/a", "/b", false),
+        ] {
+            assert_eq!(is_same_volume(recorded, found), expected, "{recorded} and {found}");
+        }
     }
 }

@@ -41,7 +41,7 @@ fn vnic(key: &str, vlan: VlanMode, mac_source: MacSource) -> (Name, Vnic) {
 
 fn luns() -> LunChoice {
     let lun = |number| LunNumber::new(number).unwrap();
-    LunChoice { mask: [lun(0), lun(7)].into(), boot: Some(lun(0)) }
+    LunChoice { mask: [lun(0), lun(7)].into(), boot: Some(lun(0)), shared: [lun(7)].into() }
 }
 
 fn vhba(key: &str, fixed: bool) -> (Name, Vhba) {
@@ -65,6 +65,7 @@ fn profile(phase: BindingPhase) -> Profile {
         last_move: None,
         service_state: Default::default(),
         volumes: Vec::new(),
+        lun_records: Vec::new(),
         vnics: BTreeMap::from([
             vnic("eth0", VlanMode::Access(VlanId::new(10).unwrap()), MacSource::Pool(name("macs"))),
             vnic("eth1", VlanMode::Trunk(trunk), fixed),

@@ -159,7 +159,11 @@ fn lun() -> impl Strategy<Value = LunNumber> {
 }
 
 fn luns() -> impl Strategy<Value = LunChoice> {
-    prop::collection::btree_set(lun(), 0..4).prop_map(|mask| LunChoice { boot: mask.first().copied(), mask })
+    prop::collection::btree_set(lun(), 0..4).prop_map(|mask| LunChoice {
+        boot: mask.first().copied(),
+        shared: mask.iter().copied().skip(2).collect(),
+        mask,
+    })
 }
 
 /// Without a CHAP secret, which no message gives back.

@@ -89,7 +89,7 @@ impl State {
         {
             self.tell_more_than(revision);
         }
-        if let Operation::Finalize { level } = command.operation {
+        if let Operation::Finalize { level, .. } = command.operation {
             self.record.level = self.record.level.max(Some(level));
         }
         if let Operation::StopAwaiting { server } = &command.operation {

@@ -38,7 +38,7 @@ impl State {
             || matches!(command.operation, Operation::AcknowledgeProblem { .. } | Operation::ConfirmOff { .. })
             || matches!(&command.operation, Operation::ChangeTask(change) if change.is_requested())
             || matches!(&command.operation, Operation::ChangeCa(change) if change.is_audited())
-            || matches!(command.operation, Operation::Finalize { level } if self.cluster().is_some() && Some(level) > self.record.level)
+            || matches!(command.operation, Operation::Finalize { level, .. } if self.cluster().is_some() && Some(level) > self.record.level)
             || matches!(
                 command.operation,
                 Operation::TransferLeadership { .. } | Operation::CorrectTime | Operation::NoteToken { .. }
@@ -131,7 +131,7 @@ fn describe(operation: &Operation) -> (&'static str, String, String) {
         }
         ConfirmOff { machine } => ("confirm", machine.to_string(), " is powered off".to_owned()),
         SettleGrace { .. } => ("settle", "cluster".to_owned(), " graces".to_owned()),
-        Finalize { level } => ("finalise", "cluster".to_owned(), format!(" at level {level}")),
+        Finalize { level, .. } => ("finalise", "cluster".to_owned(), format!(" at level {level}")),
         CorrectTime => ("correct", TIME.to_owned(), String::new()),
         CreateDirector(it) => on("create", ResourceKind::Director, &it.name),
         UpdateDirector { director, .. } => on("update", ResourceKind::Director, &director.name),
@@ -204,7 +204,9 @@ fn describe(operation: &Operation) -> (&'static str, String, String) {
             let (verb, detail) = describe_step(step);
             (verb, format!("profiles/{profile}"), detail)
         }
-        AcceptVolume { profile, .. } => on("accept another volume for", ResourceKind::Profile, profile),
+        AcceptVolume { profile, .. } | AcceptLunVolume { profile, .. } => {
+            on("accept another volume for", ResourceKind::Profile, profile)
+        }
         ControlService { profile, action, .. } => on(describe_action(*action), ResourceKind::Profile, profile),
         Claim { profile, .. } => ("record the disks and addresses of", format!("profiles/{profile}"), String::new()),
         KeepBinding { profile, server, .. } => {

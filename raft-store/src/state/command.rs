@@ -1,9 +1,9 @@
 use serde::{Deserialize, Serialize};
 use twinrail_proto::domain::{
     AccessList, AdapterId, AdapterKind, AdminState, ApiToken, Application, Claims, ClusterProblem, Description,
-    Director, DirectorId, Epoch, FailoverReceipt, HomeMove, KeyId, Lan, MacAddress, MoveProblem, Name, PendingRelease,
-    PhaseTime, Pool, Prepared, QosPolicy, QuorumGrace, RailAddresses, Renamed, ResourceKey, Revision, SanSpec, Server,
-    Template, Timing, UnixMillis, User, Volume, Wwn,
+    Director, DirectorId, Epoch, FailoverReceipt, FoundLun, HomeMove, KeyId, Lan, LunClaims, LunNumber, MacAddress,
+    MoveProblem, Name, PendingRelease, PhaseTime, Pool, Prepared, QosPolicy, QuorumGrace, RailAddresses, Renamed,
+    ResourceKey, Revision, SanSpec, Server, Template, Timing, UnixMillis, User, Volume, Wwn,
 };
 
 use super::compatibility::rules;
@@ -84,6 +84,9 @@ pub enum Operation {
     /// Raises the level up to which operations may be proposed. Older releases cannot read the log from here on.
     Finalize {
         level: u32,
+        /// The LUNs that profiles mount or share when claims on LUNs begin.
+        #[serde(default, skip_serializing_if = "Vec::is_empty")]
+        luns: Vec<FoundLun>,
     },
 
     /// Resets the state's time to this command's, after a previous leader's clock ran ahead.
@@ -388,6 +391,15 @@ pub enum Operation {
         /// Recorded for the mounts that have no volume yet.
         #[serde(default, skip_serializing_if = "Vec::is_empty")]
         volumes: Vec<Volume>,
+        #[serde(default, skip_serializing_if = "LunClaims::is_empty")]
+        luns: LunClaims,
+    },
+    /// Forgets the volume of a LUN, and the profile's claim on it.
+    AcceptLunVolume {
+        profile: Name,
+        vhba: Name,
+        lun: LunNumber,
+        if_match: Option<Revision>,
     },
     /// Forgets the volume of a mount's LUN, so that the server records the one that it finds next.
     AcceptVolume {

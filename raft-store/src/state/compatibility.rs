@@ -108,6 +108,8 @@ pub mod rules {
     pub const AUDITED_FIELDS: u8 = REPLACED_MACHINES;
     /// All results that 0.6 changes.
     pub const RELEASE_0_6: u8 = 9;
+    /// A mount keeps its volume when its vHBA, SAN, LUN or partition changes, and accepting a volume applies to its LUN.
+    pub const VOLUMES_OF_LUNS: u8 = RELEASE_0_6;
     pub const NEWEST: u8 = super::RULES[0].1;
 }
 

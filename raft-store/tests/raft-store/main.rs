@@ -8,6 +8,7 @@ mod state_displacements;
 mod state_golden;
 mod state_grace;
 mod state_limits;
+mod state_luns;
 mod state_properties;
 mod state_rejections;
 mod state_support;

@@ -253,7 +253,7 @@ fn recovery_settings_follow_an_updating_template() {
 }
 
 #[test]
-fn a_mount_keeps_its_volume_until_another_is_accepted_or_the_mount_changes() {
+fn a_mount_keeps_its_volume_until_another_is_accepted_or_the_mount_is_removed() {
     let mut cluster = site();
     for (line, expected) in [
         ("claim a volume=first", Some("first")),
@@ -261,7 +261,10 @@ fn a_mount_keeps_its_volume_until_another_is_accepted_or_the_mount_changes() {
         ("accept-volume a data", None),
         ("claim a volume=second", Some("second")),
         ("update-profile a mount=renamed:hba0:1", Some("second")),
-        ("update-profile a mount=data:hba0:2", None),
+        ("update-profile a mount=renamed:hba0:2", Some("second")),
+        ("update-profile a mount=renamed:hba0:3 old-rules", None),
+        ("claim a volume=third", Some("third")),
+        ("update-profile a", None),
     ] {
         cluster.run(line);
         assert_eq!(profile(&cluster, "a").volumes.iter().find_map(|volume| volume.name.as_deref()), expected, "{line}");

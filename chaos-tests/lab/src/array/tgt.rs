@@ -154,6 +154,13 @@ impl Array {
         initiators.iter().try_for_each(bind)
     }
 
+    /// Deletes a LUN within the current sessions. [`Self::present`] undoes it.
+    pub fn remove_lun(&mut self, target: &str, lun: u16) -> Result<()> {
+        let delete = format!("--op delete --mode logicalunit --tid {} --lun {lun}", self.target(target)?.number);
+        // The deletion fails while the LUN executes a command.
+        wait_until(STARTS_WITHIN, "the deletion of the LUN", || Ok(self.admin(&delete).is_ok()))
+    }
+
     /// Undoes [`Self::restart_without`], within the current sessions.
     pub fn present(&mut self, target: &str, lun: u16) -> Result<()> {
         let number = self.target(target)?.number;

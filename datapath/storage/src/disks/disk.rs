@@ -3,8 +3,9 @@ use std::collections::VecDeque;
 use twinrail_datapath::Nanos;
 
 use super::passthrough::Passthrough;
-use super::status::Outage;
+use super::status::{DiskState, Outage};
 use super::unit::Unit;
+use super::write_gate::WriteGate;
 use crate::commands::initiator::Timeouts;
 use crate::nbd::Request;
 use crate::scsi::Command;
@@ -38,6 +39,11 @@ pub(super) struct Disk<T> {
     /// The unit was seen to be the one that is remembered. Before that nothing is sent to it.
     pub confirmed: bool,
     pub outage: Option<Outage>,
+    /// The disk does not wait for its volume. This ends with the outage.
+    pub is_expendable: bool,
+    pub gate: WriteGate,
+    /// The writes that the gate has refused, until they are answered.
+    pub refused: Vec<T>,
     /// The session in which it was last confirmed. `None`: it is only remembered.
     pub confirmed_in: Option<u64>,
     /// The target at which the unit was last confirmed ([`crate::san::San::array`]). None: unknown.
@@ -62,6 +68,9 @@ impl<T> Disk<T> {
             problem,
             confirmed: false,
             outage: None,
+            is_expendable: false,
+            gate: WriteGate::default(),
+            refused: Vec::new(),
             confirmed_in: None,
             array: None,
             doubted_since: None,
@@ -89,6 +98,7 @@ impl<T> Disk<T> {
         self.array = array;
         self.confirmed_in = Some(session);
         self.outage = None;
+        self.is_expendable = false;
         (self.confirmed, self.doubted_since, self.problem) = (true, None, String::new());
         self.translator.set_facts(unit.facts.clone());
         self.unit = unit;
@@ -112,13 +122,47 @@ impl<T> Disk<T> {
         self.waiting.push_back((now, request, token));
     }
 
+    /// Asks for the claim that waiting writes need, or fails them. Returns whether [`Self::state`] has changed.
+    pub fn check_writes(&mut self, now: Nanos) -> bool {
+        // A claim names the volume, so the request for it waits until the volume is identified.
+        if self.gate.is_open() || !self.confirmed && !self.gate.is_asking() {
+            return false;
+        }
+        let before = self.gate;
+        let has_writes = self.waiting.iter().any(|(_, request, _)| request.writes()) || self.passthrough.has_writes();
+        if self.gate.step(has_writes, now) && has_writes {
+            let (writes, others) = self.waiting.drain(..).partition(|(_, request, _)| request.writes());
+            self.waiting = others;
+            self.refused.extend(writes.into_iter().map(|(_, _, token)| token));
+            self.passthrough.refuse_writes();
+        }
+        self.gate != before
+    }
+
+    pub fn state(&self) -> DiskState {
+        let is_overdue = self.outage.is_none() && self.gate.is_overdue();
+        let unclaimed = "its first write waits for the claim, which needs the server's agent and a quorum of directors";
+        DiskState {
+            generation: self.generation,
+            unit: Some(self.unit.clone()),
+            confirmed: self.confirmed,
+            problem: if is_overdue { unclaimed.to_owned() } else { self.problem.clone() },
+            outage: if is_overdue { Some(Outage::Unclaimed) } else { self.outage },
+            awaits_claim: self.gate.is_asking(),
+            was_refused: self.gate.has_refused,
+            has_key: self.passthrough.reservation.has_key(),
+        }
+    }
+
     /// The next command for the unit, if it may have one now. `open`: requests that were not begun may begin.
     pub fn next_command(&mut self, open: bool, now: Nanos) -> Option<(CommandTag, Command)> {
         while self.confirmed {
             if let Some(command) = self.translator.next_command(now) {
                 return Some(command);
             }
-            let begins = open && self.translator.wants_request(now);
+            let is_allowed =
+                self.gate.is_open() || self.waiting.front().is_some_and(|(_, request, _)| !request.writes());
+            let begins = open && is_allowed && self.translator.wants_request(now);
             let (_, request, token) = begins.then(|| self.waiting.pop_front()).flatten()?;
             self.translator.submit(request, token);
         }
@@ -131,7 +175,7 @@ impl<T> Disk<T> {
     }
 
     pub fn held_by_outage(&self) -> usize {
-        if self.outage.is_some() { self.waiting() + self.translator.unfinished() } else { 0 }
+        if self.outage.is_some() || self.gate.is_overdue() { self.waiting() + self.translator.unfinished() } else { 0 }
     }
 
     /// Takes requests that have waited for their time.
@@ -157,7 +201,9 @@ impl<T> Disk<T> {
     pub fn expiry(&self, away: &Away) -> Option<Nanos> {
         let (came, _, _) = self.waiting.front()?;
         let since = self.doubted_since.filter(|_| self.outage.is_some()).unwrap_or(*came);
-        away.deadline().or_else(|| (!self.confirmed).then(|| since.saturating_add(away.timeouts.longest())))
+        away.deadline().or_else(|| {
+            (!self.confirmed || self.gate.is_asking()).then(|| since.saturating_add(away.timeouts.longest()))
+        })
     }
 
     /// When the unsent commands of requests that have begun fail.

@@ -3,7 +3,7 @@ use std::sync::Mutex;
 
 use twinrail_datapath::QosClass;
 use twinrail_datapath_sys::EventFd;
-use twinrail_proto::domain::{DirectorId, Rail, RailAddresses};
+use twinrail_proto::domain::{DirectorId, LunRules, Rail, RailAddresses};
 
 use super::{Completion, limits};
 use crate::commands::initiator::{Home, Timeouts};
@@ -32,7 +32,9 @@ pub(super) enum Order {
     Directors(BTreeMap<DirectorId, RailAddresses>),
     Own(RailAddresses, DataPorts),
     Mask(BTreeSet<u16>),
-    Kept(BTreeSet<u16>),
+    Awaited(BTreeSet<u16>),
+    Expendable(BTreeSet<(u16, u64)>),
+    Rules(Option<LunRules>),
     Class(QosClass),
     Prepared(bool),
     Timeouts(Timeouts),

@@ -33,3 +33,10 @@ pub const REPEAT_AFTER: Nanos = 10_000_000;
 
 /// A volume with a local name is identified again after this time, before an idle vHBA sends it a request.
 pub const IDENTIFY_AGAIN: Nanos = 1_000_000_000;
+
+/// How long a write waits before a refusal counts, and for how long further writes then fail at once. The wait covers a
+/// director that has not yet applied the other writer's departure.
+pub const REFUSAL: Nanos = 1_000_000_000;
+
+/// A write that has waited this long for its claim is reported. A claim normally takes milliseconds.
+pub const CLAIM_OVERDUE: Nanos = 3_000_000_000;

@@ -14,7 +14,9 @@
 //!   volume, a disk holds its requests until its unit describes itself as it did before.
 //! * **A disk never changes identity under its clients.** Another unit at the same LUN is a new generation, and
 //!   requests for the former one fail. A unit that grows stays the same disk.
-//! * **A kept disk waits for its volume** ([`Vhba::set_kept`]), however long the LUN is missing or another volume.
+//! * **A disk waits for its volume**, however long the LUN is missing or another volume, unless it is
+//!   [expendable](Vhba::set_expendable).
+//! * **The cluster decides** which volume a LUN must be, and whether it may be written ([`Vhba::set_rules`]).
 //! * **The thread is woken only when it sleeps**; it then handles all waiting work in one batch.
 
 mod clients;
@@ -30,9 +32,10 @@ mod status;
 mod thread;
 mod unit;
 mod vhba;
+mod write_gate;
 
 pub use passthrough::{Completion, ScsiDevice};
 pub use prepared::Requested;
 pub use status::{Counts, DiskState, Outage, Path};
-pub use unit::{Unit, is_worldwide};
+pub use unit::{Unit, is_worldwide, volume_name};
 pub use vhba::{Changed, Vhba, VhbaConfig};

@@ -10,7 +10,7 @@ use super::limits;
 use super::reservation::Reservation;
 use crate::commands::initiator::timed_out;
 use crate::scsi::replay::{Replay, replay};
-use crate::scsi::{Command, Lun, Response, Sense, SenseCode, SenseKey, Status};
+use crate::scsi::{Command, Lun, Opcode, Response, Sense, SenseCode, SenseKey, Status};
 
 /// Takes the commands of one disk, and sets their LUN.
 pub type ScsiDevice = Box<dyn Fn(Command, Completion) + Send>;
@@ -72,8 +72,19 @@ impl Passthrough {
         self.restoring = None;
     }
 
-    /// `open`: the application's commands may begin.
-    pub fn next_command(&mut self, lun: Lun, open: bool, now: Nanos) -> Option<(u64, Command)> {
+    pub fn has_writes(&self) -> bool {
+        self.waiting.values().any(|task| writes(&task.command))
+    }
+
+    /// Another profile has the disk, which is what a reservation conflict means to a SCSI initiator.
+    pub fn refuse_writes(&mut self) {
+        for (_, mut task) in self.waiting.extract_if(.., |_, task| writes(&task.command)) {
+            task.completion.send(Response::with_status(Status::ReservationConflict));
+        }
+    }
+
+    /// `open`: the application's commands may begin. `may_write`: also those that change the disk.
+    pub fn next_command(&mut self, lun: Lun, open: bool, may_write: bool, now: Nanos) -> Option<(u64, Command)> {
         if self.paused_until.is_some_and(|it| now < it) || self.restoring.is_some() {
             return None;
         }
@@ -81,7 +92,8 @@ impl Passthrough {
             self.last_tag += 1;
             return Some((*self.restoring.insert(self.last_tag), command));
         }
-        let (tag, task) = open.then(|| self.waiting.pop_first())??;
+        let next = self.waiting.first_entry().filter(|next| open && (may_write || !writes(&next.get().command)))?;
+        let (tag, task) = next.remove_entry();
         let command = Command { lun, ..task.command.clone() };
         self.sent.insert(tag, task);
         Some((tag, command))
@@ -129,6 +141,32 @@ impl Passthrough {
         let came = self.waiting.first_key_value()?.1.came;
         away.deadline().or(Some(came.saturating_add(away.timeouts.longest())))
     }
+}
+
+/// Whether the command changes the blocks of the disk.
+fn writes(command: &Command) -> bool {
+    /// REASSIGN BLOCKS, WRITE LONG (10), SANITIZE, the 32-byte commands, WRITE STREAM, WRITE ATOMIC and WRITE LONG (16).
+    const OTHERS: [u8; 7] = [0x07, 0x3f, 0x48, 0x7f, 0x9a, 0x9c, 0x9f];
+    let is_common = matches!(
+        command.cdb.opcode(),
+        Opcode::WRITE_6
+            | Opcode::WRITE_10
+            | Opcode::WRITE_12
+            | Opcode::WRITE_16
+            | Opcode::WRITE_AND_VERIFY_10
+            | Opcode::WRITE_AND_VERIFY_12
+            | Opcode::WRITE_AND_VERIFY_16
+            | Opcode::WRITE_SAME_10
+            | Opcode::WRITE_SAME_16
+            | Opcode::UNMAP
+            | Opcode::COMPARE_AND_WRITE
+            | Opcode::ORWRITE_16
+            | Opcode::XDWRITE_10
+            | Opcode::XPWRITE_10
+            | Opcode::XDWRITEREAD_10
+            | Opcode::FORMAT_UNIT
+    );
+    is_common || OTHERS.contains(&command.cdb.bytes()[0])
 }
 
 /// The results of any vHBA's takeover on this LUN, or of a change of the array's port. The kernel retries only five times,

@@ -88,6 +88,10 @@ impl Reservation {
         }
     }
 
+    pub fn has_key(&self) -> bool {
+        self.key != NO_KEY
+    }
+
     pub fn on_new_session(&mut self) {
         self.step = Some(if self.key == NO_KEY { Step::Capabilities } else { Step::Probe });
     }

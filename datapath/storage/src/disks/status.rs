@@ -7,7 +7,7 @@ use super::unit::Unit;
 use crate::commands::initiator::Home;
 
 /// One LUN of a vHBA, as it stands.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct DiskState {
     /// Another one than before: another unit has this LUN, and what is served of the former one has to go.
     pub generation: u64,
@@ -18,6 +18,12 @@ pub struct DiskState {
     /// What is wrong with it. Empty: nothing.
     pub problem: String,
     pub outage: Option<Outage>,
+    /// A write waits until the profile has claimed the LUN.
+    pub awaits_claim: bool,
+    /// A write has failed because the claim was refused.
+    pub was_refused: bool,
+    /// An application has registered a key for persistent reservations.
+    pub has_key: bool,
 }
 
 /// Why a disk's requests wait, although a director serves its vHBA.
@@ -27,6 +33,8 @@ pub enum Outage {
     OtherVolume,
     /// The LUN is listed, but does not say which volume it is.
     Unidentified,
+    /// The cluster has not answered the claim for writing.
+    Unclaimed,
 }
 
 /// By which way the vHBA's commands go.
@@ -61,7 +69,7 @@ pub struct Counts {
 }
 
 impl DiskState {
-    pub(super) fn absent(problem: String) -> Self {
-        Self { generation: 0, unit: None, confirmed: false, problem, outage: None }
+    pub(super) fn absent(problem: String, outage: Option<Outage>) -> Self {
+        Self { problem, outage, ..Self::default() }
     }
 }

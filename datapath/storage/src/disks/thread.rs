@@ -150,7 +150,9 @@ impl Thread {
                 Order::Directors(directors) => self.rails.set_directors(directors),
                 Order::Own(own, data) => self.rails.set_own(own, data, now),
                 Order::Mask(mask) => self.engine.set_mask(mask),
-                Order::Kept(luns) => self.engine.set_kept(luns),
+                Order::Awaited(luns) => self.engine.set_awaited(luns),
+                Order::Expendable(disks) => self.engine.set_expendable(&disks),
+                Order::Rules(rules) => self.engine.set_rules(rules, now),
                 Order::Class(class) => {
                     self.rails.set_class(class);
                     self.engine.set_limit(class.policy.max_mbps);

@@ -26,16 +26,35 @@ impl Unit {
     /// Its name goes with its blocks. What arrays assign locally (NAA 3, as tgt and others do) may only say which number it has where, and be
     /// given to another unit; a SAN of files makes its names from those of the disks.
     pub fn is_named_for_good(&self) -> bool {
-        let worldwide = ["naa.2", "naa.5", "naa.6", "eui."].iter().any(|it| self.identity.starts_with(it));
-        worldwide || self.identity.starts_with("naa.3") && self.product == FILE_LUN
+        is_registered(&self.identity) || self.identity.starts_with("naa.3") && self.product == FILE_LUN
+    }
+
+    pub fn volume_name(&self) -> String {
+        volume_name(&self.identity, &self.fingerprint)
     }
 }
 
 /// Whether no unit of any other array has this designator. tgt writes NAA 6 with a company ID of zero, followed by the
 /// numbers of the target and the LUN.
 pub fn is_worldwide(identity: &str) -> bool {
-    let is_registered = ["naa.2", "naa.5", "naa.6", "eui."].iter().any(|prefix| identity.starts_with(prefix));
-    is_registered && !identity.starts_with("naa.6000000")
+    is_registered(identity) && !identity.starts_with("naa.6000000")
+}
+
+/// Whether the designator begins with a company ID. SCST makes an EUI-64 from the first characters of a name, which
+/// many volumes have in common.
+fn is_registered(identity: &str) -> bool {
+    let Some(digits) = identity.strip_prefix("eui.") else {
+        return ["naa.2", "naa.5", "naa.6"].iter().any(|prefix| identity.starts_with(prefix));
+    };
+    let mut bytes = (0..digits.len()).step_by(2).flat_map(|at| u8::from_str_radix(digits.get(at..at + 2)?, 16).ok());
+    // A short name is padded with zeros.
+    let is_text = |byte: u8| byte.is_ascii_graphic() || byte == b' ' || byte == 0;
+    digits.starts_with("00") || !bytes.all(is_text)
+}
+
+/// The name of a LUN's volume in the cluster: a worldwide designator, or `DESIGNATOR//FINGERPRINT`.
+pub fn volume_name(identity: &str, fingerprint: &str) -> String {
+    if is_worldwide(identity) { identity.to_owned() } else { format!("{identity}//{fingerprint}") }
 }
 
 /// As [`crate::san::file`] calls its units.
@@ -279,6 +298,23 @@ mod tests {
         assert_eq!(identity(&page(&[(1, 3, naa), (0, 1, b"ab")])), "t10.6162", "the port's own is none of it");
         for none in [&[][..], &[0, IDENTIFICATION], &[0, 0x80, 0, 2, 1, 3], &page(&[(0, 3, naa)])[..9]] {
             assert_eq!(identity(none), "");
+        }
+    }
+
+    #[test]
+    fn only_a_designator_with_a_company_id_is_worldwide() {
+        for (identity, expected) in [
+            ("naa.6001405f3a2b7c9d1e04b6a8c5d2e7f1".to_owned(), true),
+            ("naa.60000000000000000e00000000010001".to_owned(), false),
+            ("naa.3000000100000001".to_owned(), false),
+            ("eui.0025385a91b0c3d4".to_owned(), true),
+            ("eui.0025385a41424344".to_owned(), true),
+            ("eui.6479a7123456789a".to_owned(), true),
+            (format!("eui.{}", hex(b"storage1")), false),
+            (format!("eui.{}", hex(b"disk1\0\0\0")), false),
+            (String::new(), false),
+        ] {
+            assert_eq!(is_worldwide(&identity), expected, "{identity}");
         }
     }
 

@@ -4,7 +4,7 @@ use std::sync::{Arc, Condvar, Mutex, PoisonError};
 use std::thread::JoinHandle;
 
 use twinrail_datapath::QosClass;
-use twinrail_proto::domain::{DirectorId, Rail, RailAddresses};
+use twinrail_proto::domain::{DirectorId, LunRules, Rail, RailAddresses};
 
 use super::inbound::{Inbound, Order};
 use super::passthrough::ScsiDevice;
@@ -102,9 +102,20 @@ impl Vhba {
         self.shared.inbound.put(Order::Mask(mask));
     }
 
-    /// Sets the LUNs whose disks are neither removed nor replaced, because file systems depend on them.
-    pub fn set_kept(&self, luns: BTreeSet<u16>) {
-        self.shared.inbound.put(Order::Kept(luns));
+    /// Sets the LUNs that mounts need. The vHBA keeps looking for those that it lacks.
+    pub fn set_awaited(&self, luns: BTreeSet<u16>) {
+        self.shared.inbound.put(Order::Awaited(luns));
+    }
+
+    /// Sets the disks with an outage that are removed or replaced, instead of waiting for their volumes. Each entry is a
+    /// LUN and the generation of its disk.
+    pub fn set_expendable(&self, disks: BTreeSet<(u16, u64)>) {
+        self.shared.inbound.put(Order::Expendable(disks));
+    }
+
+    /// `None`: every LUN may be any volume, and may be written.
+    pub fn set_rules(&self, rules: Option<LunRules>) {
+        self.shared.inbound.put(Order::Rules(rules));
     }
 
     /// Asks the SAN anew which LUNs it shows, as soon as a home is attached.

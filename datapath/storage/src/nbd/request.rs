@@ -29,6 +29,11 @@ pub struct Zeroing {
 }
 
 impl Request {
+    /// Whether the request changes the disk.
+    pub fn writes(&self) -> bool {
+        matches!(self, Self::Write { .. } | Self::Trim { .. } | Self::WriteZeroes { .. })
+    }
+
     /// Bytes that the request or its answer holds in memory.
     pub(super) fn held(&self) -> usize {
         match self {

@@ -62,7 +62,7 @@ pub fn agent_config(incarnation: u64) -> InitiatorConfig {
         server: server("s1"),
         adapter: ADAPTER,
         incarnation: Incarnation::from_random(incarnation),
-        timeouts: Timeouts::DEFAULT,
+        timeouts: Timeouts::BRIEF,
     }
 }
 

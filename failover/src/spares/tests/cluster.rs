@@ -152,6 +152,7 @@ fn profile(called: &str, server: &str, options: &[&str]) -> Profile {
         last_move,
         service_state,
         volumes: Vec::new(),
+        lun_records: Vec::new(),
         description: Default::default(),
     }
 }

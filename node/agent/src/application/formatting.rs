@@ -91,7 +91,8 @@ mod tests {
     #[test]
     fn only_a_lun_without_a_record_is_used_for_the_first_time() {
         let source = |lun, partition| MountSource { adapter: AdapterId(1), lun, partition };
-        let volume = |source, name: Option<&str>| Some(vec![Volume { source, name: name.map(str::to_owned) }]);
+        let volume =
+            |source, name: Option<&str>| Some(vec![Volume { source, name: name.map(str::to_owned), target: None }]);
         for (recorded, expected) in [
             (Some(Vec::new()), true),
             (volume(source(2, 0), Some("naa.61")), true),

@@ -50,7 +50,7 @@ mod volumes;
 mod watchdog;
 mod writers;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -66,11 +66,13 @@ use twinrail_failover::spares::Defined;
 use twinrail_proto::domain::{AdapterId, MountSource, Name};
 use twinrail_proto::grpc::internal::v1::{ApplicationReport, DefinedApplication};
 use twinrail_proto::grpc::v1::{Problem, Reason};
+use twinrail_storage::commands::initiator::Timeouts;
 
 use super::AgentError;
 use super::state_dir::{LINGERS, known_machine_id, lock, machine_id};
 use super::status::Status;
 use super::system::System;
+use super::vhba::{self, MountedLuns};
 use catalog::Catalog;
 pub use continuity::Continuity;
 use dependencies::Dependencies;
@@ -81,16 +83,15 @@ use report::Reported;
 use setup::Setup;
 use shutdown::Shutdown;
 
-/// Ten years stand for no limit, and overflow no deadline.
-const UNLIMITED_S: u64 = 10 * 365 * 86_400;
-
 /// By profile.
 pub type Plans = BTreeMap<Name, Assigned>;
 
 pub struct Applications {
     pub shared: Arc<Shared>,
     pub dependencies: Dependencies,
-    mount_timeout_s: u64,
+    /// Of vHBAs with mounts, and of the others. `None`: not configured.
+    mount_timeouts: Option<Timeouts>,
+    other_timeouts: Option<Timeouts>,
     plans: Plans,
     supervised: BTreeMap<Name, Supervised>,
     _tasks: JoinSet<()>,
@@ -115,7 +116,7 @@ pub struct Shared {
     rails: Mutex<Vec<IpAddr>>,
     /// The profile that uses each exclusive application.
     users: Mutex<BTreeMap<Name, Name>>,
-    /// By profile: see [`volumes::kept_luns`].
+    /// By profile: see [`volumes::mounted_luns`].
     awaited_disks: Mutex<BTreeMap<Name, Vec<MountSource>>>,
     pub permits: Permits,
     pub logbooks: logbook::Logbooks,
@@ -165,11 +166,11 @@ impl Applications {
         if let Some(path) = &config.watchdog {
             tasks.spawn(watchdog::run(path.clone(), shared.clone()));
         }
-        let mount_timeout_s = config.mount_timeout_s.unwrap_or(UNLIMITED_S);
         Self {
             shared,
             dependencies: Dependencies::default(),
-            mount_timeout_s,
+            mount_timeouts: config.mount_timeout_s.map(|seconds| Timeouts::from_seconds(seconds, seconds)),
+            other_timeouts: vhba::configured_timeouts(&config.vhba),
             plans: Plans::new(),
             supervised,
             _tasks: tasks,
@@ -191,14 +192,19 @@ impl Applications {
         self.shared.catalog.current().iter().map(write).collect()
     }
 
-    /// The timeout of vHBAs with mounts. `None`: the ordinary ones apply, so that an outage does not block a shutdown.
-    pub fn mount_timeout_s(&self) -> Option<u64> {
-        (!self.is_shutting_down()).then_some(self.mount_timeout_s)
+    /// I/O waits without a limit unless one is configured, but an outage must not block a shutdown.
+    pub fn disk_timeouts(&self, has_mounts: bool) -> Timeouts {
+        if self.is_shutting_down() {
+            return self.other_timeouts.unwrap_or(Timeouts::BRIEF);
+        }
+        let configured = if has_mounts { self.mount_timeouts } else { self.other_timeouts };
+        configured.unwrap_or(Timeouts::NONE)
     }
 
-    pub fn kept_luns(&self, profile: &Name, adapter: AdapterId) -> BTreeSet<u16> {
-        let awaited = self.shared.awaited_disks.lock().get(profile).cloned().unwrap_or_default();
-        self.plans.get(profile).map(|assigned| volumes::kept_luns(assigned, &awaited, adapter)).unwrap_or_default()
+    pub fn mounted_luns(&self, adapter: AdapterId, vhba: &vhba::Assigned) -> MountedLuns {
+        let Some(assigned) = self.plans.get(&vhba.profile) else { return MountedLuns::default() };
+        let awaited = self.shared.awaited_disks.lock().get(&vhba.profile).cloned().unwrap_or_default();
+        volumes::mounted_luns(assigned, &awaited, adapter, vhba.lun_rules.as_ref())
     }
 
     pub fn assign(&mut self, plans: Plans, rails: Vec<IpAddr>) {

@@ -1,20 +1,21 @@
 //! A mount uses only the volume that the cluster has recorded for it (safety rule "The same volume").
 //!
-//! While a file system is mounted, the device daemon holds its I/O if the LUN becomes another volume. The record covers
-//! the rest: a move, a reboot, a new deployment, and a new device daemon.
+//! The device daemon enforces the volume of each LUN. A mount's record adds the UUID of its file system, and follows the
+//! mount to another LUN.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use twinrail_common::status::reason::problem;
-use twinrail_proto::domain::{AdapterId, MountSource, Name, Volume};
+use twinrail_proto::domain::{AdapterId, LunRules, MountSource, Name, Volume, describe_volume, is_same_volume};
 use twinrail_proto::grpc::v1::{Problem, Reason};
 
 use super::mounts::{Mounted, probe_disks};
 use super::plan::{Assigned, Devices, Disk, Node, Plan};
+use crate::vhba::MountedLuns;
 
 /// Whether the LUN can still be the mounted volume.
 pub fn is_on(mounted: &Mounted, node: &Node) -> bool {
-    is_same(&volume_name(mounted), &lun_name(node))
+    is_same_volume(&volume_name(mounted), &lun_name(node))
 }
 
 /// A worldwide designator, or `DESIGNATOR/UUID/FINGERPRINT`.
@@ -27,16 +28,11 @@ fn lun_name(node: &Node) -> String {
     format!("{}//{}", node.identity, node.fingerprint).trim_end_matches('/').to_owned()
 }
 
-/// An empty part is unknown, as with the device daemon of an earlier release.
-fn is_same(recorded: &str, found: &str) -> bool {
-    recorded.split('/').zip(found.split('/')).all(|(before, now)| before == now || before.is_empty() || now.is_empty())
-}
-
 /// Runs before the disks are read, so that a blank volume is not taken for one that needs to be formatted.
 pub async fn check_luns(plan: &Plan, devices: &Devices, recorded: &[Volume]) -> Result<(), Problem> {
     for (mount, disk) in &plan.mounts {
         if let Some((name, node)) = name_of(disk.source(), recorded).zip(devices.nodes.get(mount))
-            && !is_same(name, &lun_name(node))
+            && !is_same_volume(name, &lun_name(node))
         {
             // The device daemon notices the right volume's return only when the disk is used.
             _ = probe_disks(std::slice::from_ref(&node.path)).await;
@@ -53,30 +49,33 @@ pub fn unrecorded(mounts: &BTreeMap<Name, Mounted>, recorded: &[Volume]) -> Resu
         let source = mounted.disk.source();
         let found = volume_name(mounted);
         match name_of(source, recorded) {
-            Some(name) if is_same(name, &found) => {}
+            Some(name) if is_same_volume(name, &found) => {}
             Some(name) => return Err(changed(mount, &mounted.disk, name, &found)),
-            None => _ = unrecorded.insert(mount.clone(), Volume { source, name: Some(found) }),
+            None => _ = unrecorded.insert(mount.clone(), Volume { source, name: Some(found), target: None }),
         }
     }
     Ok(unrecorded)
 }
 
-/// The LUNs of a vHBA that the device daemon must wait for. `awaited` has the sources that are mounted on this server, or
-/// have no device. Any other disk may be the wrong volume, and must give way to the right one.
-pub fn kept_luns(
+/// `awaited` has the sources that are mounted on this server, or have no device. Any other disk of a mount may be the
+/// wrong volume, unless the profile has claimed it.
+pub fn mounted_luns(
     Assigned { plan, granted, .. }: &Assigned,
     awaited: &[MountSource],
     adapter: AdapterId,
-) -> BTreeSet<u16> {
+    rules: Option<&LunRules>,
+) -> MountedLuns {
     let recorded = granted.as_ref().and_then(|granted| granted.volumes.as_deref()).unwrap_or_default();
     let is_accepted = |source: &MountSource| {
         recorded.iter().any(|volume| volume.source.is_same_lun(*source) && volume.name.is_none())
     };
-    let sources = plan.mounts.values().map(Disk::source).filter(|source| source.adapter == adapter);
-    sources
-        .filter(|source| awaited.contains(source) && !is_accepted(source))
-        .flat_map(|source| source.lun.try_into())
-        .collect()
+    let is_claimed = |lun: &u16| rules.and_then(|rules| rules.get(lun)).is_some_and(|rule| rule.is_writer);
+    let sources = || plan.mounts.values().map(Disk::source).filter(|source| source.adapter == adapter);
+    let kept = sources().filter(|source| awaited.contains(source) && !is_accepted(source));
+    let kept: BTreeSet<u16> = kept.flat_map(|source| source.lun.try_into()).collect();
+    let luns = sources().flat_map(|source| source.lun.try_into());
+    let expendable = luns.filter(|lun| !kept.contains(lun) && !is_claimed(lun)).collect();
+    MountedLuns { kept, expendable }
 }
 
 /// A blank disk is not the recorded volume, even if the array gives it the same name.
@@ -87,7 +86,7 @@ pub fn explain_blank(cause: Problem, mount: &Name, disk: &Disk, recorded: &[Volu
         "LUN {} is blank, but mount {mount} has used the volume {}. Map or restore that volume. To begin again without \
          its data, run `twinrail profile accept-volume`, and format the LUN on the server",
         disk.lun,
-        describe(name)
+        describe_volume(name)
     );
     problem(Reason::VolumeChanged, text)
 }
@@ -97,38 +96,11 @@ fn name_of(source: MountSource, recorded: &[Volume]) -> Option<&str> {
 }
 
 fn changed(mount: &Name, disk: &Disk, recorded: &str, found: &str) -> Problem {
-    let [recorded, found] = [recorded, found].map(describe);
+    let [recorded, found] = [recorded, found].map(describe_volume);
     let text = format!(
         "LUN {} is now the volume {found}, but mount {mount} has used {recorded}. Map that volume again, or accept \
          this one with `twinrail profile accept-volume`",
         disk.lun
     );
     problem(Reason::VolumeChanged, text)
-}
-
-fn describe(name: &str) -> String {
-    let parts = name.split('/').zip(["", "UUID ", "fingerprint "]).filter(|(part, _)| !part.is_empty());
-    format!("[{}]", parts.map(|(part, label)| format!("{label}{part}")).collect::<Vec<_>>().join(", "))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_volume_has_changed_if_any_known_part_of_its_name_has() {
-        for (recorded, found, expected) in [
-            ("naa.61", "naa.61", true),
-            ("naa.61", "naa.62", false),
-            ("naa.31/a", "naa.31/a", true),
-            ("naa.31/a", "naa.31/b", false),
-            ("naa.31/a", "naa.32/a", false),
-            ("naa.31/a/1", "naa.31//2", false),
-            ("naa.31/a", "naa.31/a/1", true),
-            ("/a", "naa.31/a", true),
-            ("naa.31/a", "/b", false),
-        ] {
-            assert_eq!(is_same(recorded, found), expected, "{recorded} and {found}");
-        }
-    }
 }

@@ -16,9 +16,13 @@ use crate::vhba::{FLUSH_WITHOUT_DIRECTOR, usage};
 /// How often the deadline is checked while the daemon reports nothing new.
 const CHECK_INTERVAL: Duration = Duration::from_millis(200);
 
-/// Call it right after the greeting. Returns a line for each device node that could not be flushed.
-pub(super) async fn flush_disks(connection: &mut Connection) -> Vec<String> {
-    let Ok(Ok(mut report)) = timeout(ANSWERS_WITHIN, connection.receive()).await else { return Vec::new() };
+/// Call it right after the greeting or the first report. Returns a line for each device node that could not be flushed.
+pub(super) async fn flush_disks(connection: &mut Connection, first: Option<HolderReport>) -> Vec<String> {
+    let first = match first {
+        Some(report) => Some(report),
+        None => timeout(ANSWERS_WITHIN, connection.receive()).await.ok().and_then(Result::ok),
+    };
+    let Some(mut report) = first else { return Vec::new() };
     let (mut pending, mut flushes) = (device_nodes(&report), JoinSet::new());
     for device in pending.keys().cloned() {
         flushes.spawn_blocking(move || (usage::flush_for_removal(Path::new(&device)), device));
@@ -36,13 +40,11 @@ pub(super) async fn flush_disks(connection: &mut Connection) -> Vec<String> {
             },
             () = sleep(CHECK_INTERVAL) => {}
         }
-        if pending.iter().any(|(device, &adapter)| is_served(&report, adapter) && !lacks_volume(&report, device)) {
+        if pending.iter().any(|(device, &adapter)| is_served(&report, adapter) && outage(&report, device).is_none()) {
             last_served = Instant::now();
         }
     }
-    let cause = |device| {
-        if lacks_volume(&report, device) { "the SAN does not present its volume" } else { "no director serves it" }
-    };
+    let cause = |device| outage(&report, device).unwrap_or("no director serves it");
     failures.extend(pending.keys().map(|device| format!("{device}: {}", cause(device))));
     failures
 }
@@ -58,7 +60,12 @@ fn is_served(report: &HolderReport, adapter: u32) -> bool {
     paths.any(|path| !path.director.is_empty())
 }
 
-fn lacks_volume(report: &HolderReport, device: &str) -> bool {
-    let mut luns = report.vhbas.iter().flat_map(|vhba| &vhba.luns).filter(|lun| lun.device == device);
-    luns.any(|lun| matches!(lun.reason(), Reason::LunMissing | Reason::VolumeChanged))
+/// Why the device's I/O waits, although a director may serve it.
+fn outage(report: &HolderReport, device: &str) -> Option<&'static str> {
+    let lun = report.vhbas.iter().flat_map(|vhba| &vhba.luns).find(|lun| lun.device == device)?;
+    match lun.reason() {
+        Reason::LunMissing | Reason::VolumeChanged => Some("the SAN does not present its volume"),
+        Reason::ClaimPending => Some("its first write needs a running agent and a quorum of directors"),
+        _ => None,
+    }
 }

@@ -45,6 +45,7 @@ pub(super) async fn hold(common: Common, mut channels: Channels) {
             qos: true,
             vms: true,
             stand_ins: true,
+            lun_rules: true,
         });
     }
 }

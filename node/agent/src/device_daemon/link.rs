@@ -2,7 +2,6 @@
 
 use std::convert::Infallible;
 use std::io::{self, ErrorKind};
-use std::path::Path;
 use std::process::Stdio;
 use std::time::Duration;
 
@@ -11,14 +10,14 @@ use tokio::io::AsyncWriteExt;
 use tokio::process::{Child, Command};
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
-use twinrail_common::config::{ServerConfig, VhbaSettings, parse_server};
+use twinrail_common::config::ServerConfig;
 use twinrail_common::process::systemd::lasting_name;
 use twinrail_datapath::edge::tap::OpenTaps;
-use twinrail_proto::domain::Rail;
 use twinrail_proto::grpc::internal::v1::{HolderGreeting, HolderOrder, HolderReport};
 
 use super::channels::Channels;
 use super::flush::flush_disks;
+use super::settings;
 use super::socket::{ANSWERS_WITHIN, Address, Connection};
 use crate::vhba::{self, Common};
 
@@ -35,6 +34,8 @@ pub struct Launch {
     pub config: ServerConfig,
     /// Of the configuration. The file may have been edited since the agent read it.
     pub text: String,
+    /// What the file says. It differs from `config` while [settings are pending](super::settings).
+    wanted: ServerConfig,
 }
 
 /// What daemons had.
@@ -53,6 +54,7 @@ pub(super) async fn keep(
     common: &Common,
     channels: &mut Channels,
     mut taps: watch::Receiver<OpenTaps>,
+    pending: &watch::Sender<Vec<&'static str>>,
     hangs: impl Fn(bool),
 ) -> io::Result<()> {
     let address = Address::of(&launch.config.state_dir)?;
@@ -70,16 +72,14 @@ pub(super) async fn keep(
         };
         match greeted {
             Some((_, HolderGreeting { busy: true, .. })) => sleep(TRY_AGAIN).await,
-            Some((connection, greeting)) if !launch.fits(&greeting, &common.machine_id) => {
-                tracing::warn!(
-                    vhbas = greeting.vhbas,
-                    "the disk settings have changed; closing the disks to apply them"
-                );
-                for problem in stop(connection).await {
-                    tracing::error!(problem, "cannot flush a disk before closing it; unwritten data is lost");
-                }
-            }
             Some((connection, greeting)) => {
+                let Some(connection) = launch.keep_or_stop(connection, &greeting, &common.machine_id).await else {
+                    continue;
+                };
+                let theirs = settings::config_of(&greeting);
+                pending.send_replace(
+                    theirs.map(|theirs| settings::differences(&launch.wanted, &theirs)).unwrap_or_default(),
+                );
                 tracing::info!(
                     vhbas = greeting.vhbas,
                     inherited = starting.take().is_none(),
@@ -130,7 +130,7 @@ pub fn stop_device_daemons() -> LocalBoxFuture<'static, io::Result<Held>> {
             }
             held.vhbas += greeting.vhbas;
             held.vnics += greeting.vnics;
-            held.unflushed.extend(stop(connection).await);
+            held.unflushed.extend(stop(connection, None).await);
         }
         Ok(held)
     })
@@ -154,6 +154,35 @@ async fn watch_over(address: &Address, hangs: impl Fn(bool)) -> Infallible {
 }
 
 impl Launch {
+    pub fn new(config: ServerConfig, text: String) -> Self {
+        Self { wanted: config.clone(), config, text }
+    }
+
+    /// Postpones the changed settings of a running daemon whose disks are in use. No other agent may be running.
+    pub async fn settle(self, machine_id: &str) -> Self {
+        let Some((mut connection, greeting)) = self.find_daemon().await else { return self };
+        let differs = |theirs: &ServerConfig| !settings::differences(&self.config, theirs).is_empty();
+        match settings::config_of(&greeting).filter(|theirs| greeting.machine_id == machine_id && differs(theirs)) {
+            Some(theirs) if settings::report_if_unused(&mut connection).await.is_none() => {
+                Self { config: settings::postpone(self.config, theirs), text: greeting.configuration, ..self }
+            }
+            _ => self,
+        }
+    }
+
+    async fn find_daemon(&self) -> Option<(Connection, HolderGreeting)> {
+        let address = Address::of(&self.config.state_dir).ok()?;
+        let find = async {
+            loop {
+                match greet(&address).await.ok()?? {
+                    (_, HolderGreeting { busy: true, .. }) => sleep(TRY_AGAIN).await,
+                    found => return Some(found),
+                }
+            }
+        };
+        timeout(ANSWERS_WITHIN, find).await.ok()?
+    }
+
     /// The running program, also where its file has been replaced. A process group of its own keeps a Ctrl-C away.
     async fn start(&self) -> io::Result<Child> {
         let mut command = Command::new("/proc/self/exe");
@@ -163,31 +192,28 @@ impl Launch {
         Ok(child)
     }
 
-    /// Every release reads the configuration of the earlier ones.
-    fn fits(&self, daemon: &HolderGreeting, machine_id: &str) -> bool {
-        let disks = |it: &ServerConfig| {
-            // The orders say whether it polls.
-            let vhba = VhbaSettings { poll: false, ..it.vhba.clone() };
-            (it.cluster.clone(), it.name.clone(), it.rail, it.verbs.clone(), vhba)
-        };
-        let theirs = parse_server(Path::new("of the device daemon"), &daemon.configuration);
-        let fits = |it: ServerConfig| disks(&it) == disks(&self.config) && self.has_a_rail(daemon, &it);
-        daemon.machine_id == machine_id && theirs.is_ok_and(fits)
-    }
-
-    /// An older device daemon keeps the addresses that it started with, and one valid address is enough for its disks.
-    fn has_a_rail(&self, daemon: &HolderGreeting, theirs: &ServerConfig) -> bool {
-        let (ours, theirs) = (self.config.rails.addresses(), theirs.rails.addresses());
-        if daemon.follows_rails || ours == theirs {
-            return true;
+    /// Stops a daemon that belongs to another machine ID, or has other settings and no disk in use.
+    async fn keep_or_stop(
+        &self,
+        mut connection: Connection,
+        daemon: &HolderGreeting,
+        machine_id: &str,
+    ) -> Option<Connection> {
+        let mut report = None;
+        if daemon.machine_id == machine_id {
+            let fits = |theirs: ServerConfig| settings::differences(&self.config, &theirs).is_empty();
+            if !settings::config_of(daemon).is_some_and(fits) {
+                report = settings::report_if_unused(&mut connection).await;
+            }
+            if report.is_none() {
+                return Some(connection);
+            }
         }
-        let Some(rail) = Rail::ALL.into_iter().find(|&it| ours.on(it) == theirs.on(it)) else { return false };
-        tracing::warn!(
-            %rail,
-            "disks use only one rail: the running `twinrail-disks` is too old to change its address. When the disks can \
-             be unmounted, stop the agent, run `twinrail server leave`, and start the agent"
-        );
-        true
+        tracing::warn!(vhbas = daemon.vhbas, "the disk settings have changed; closing the disks to apply them");
+        for problem in stop(connection, report).await {
+            tracing::error!(problem, "cannot flush a disk before closing it; unwritten data is lost");
+        }
+        None
     }
 }
 
@@ -203,9 +229,9 @@ async fn greet(address: &Address) -> io::Result<Option<(Connection, HolderGreeti
     Ok(timeout(ANSWERS_WITHIN, connection.receive()).await.map_err(silent)?.ok().map(|greeting| (connection, greeting)))
 }
 
-/// Flushes and closes the disks. Returns what could not be flushed.
-async fn stop(mut connection: Connection) -> Vec<String> {
-    let unflushed = flush_disks(&mut connection).await;
+/// Flushes and closes the disks. Returns what could not be flushed. `report`: the first one, if it was read already.
+async fn stop(mut connection: Connection, report: Option<HolderReport>) -> Vec<String> {
+    let unflushed = flush_disks(&mut connection, report).await;
     if connection.send(&HolderOrder { stop: true, ..HolderOrder::default() }).await.is_ok() {
         while connection.receive::<HolderReport>().await.is_ok() {}
     }

@@ -19,6 +19,7 @@ mod hold;
 mod link;
 mod order;
 mod process;
+mod settings;
 mod socket;
 mod taps;
 
@@ -51,6 +52,8 @@ pub struct DeviceDaemon {
     reports: watch::Receiver<HolderReport>,
     taps: watch::Sender<OpenTaps>,
     hangs: Arc<AtomicBool>,
+    /// The names of the settings that the daemon lacks.
+    pending: watch::Receiver<Vec<&'static str>>,
     _tasks: JoinSet<()>,
 }
 
@@ -72,15 +75,16 @@ impl DeviceDaemon {
         let memory = common.memory.clone();
         let note = note(Arc::clone(&hangs), Arc::clone(&news));
         let (mut channels, wanted) = (Channels { orders: ordered, reports: reported, news }, taps.subscribe());
+        let (pending_sender, pending) = watch::channel(Vec::new());
         tasks.spawn(async move {
             if let Some(launch) = launch
-                && let Err(error) = link::keep(&launch, &common, &mut channels, wanted, note).await
+                && let Err(error) = link::keep(&launch, &common, &mut channels, wanted, &pending_sender, note).await
             {
                 tracing::warn!(%error, "running without a device daemon: disks will be removed when this agent exits");
             }
             hold::hold(common, channels).await;
         });
-        Self { polls, rails, memory, orders, reports, taps, hangs, _tasks: tasks }
+        Self { polls, rails, memory, orders, reports, taps, hangs, pending, _tasks: tasks }
     }
 
     /// They begin with those that the daemon had.
@@ -157,6 +161,18 @@ impl DeviceDaemon {
     pub fn ignores_stand_ins(&self, is_needed: bool) -> Option<String> {
         let report = self.reports.borrow();
         (is_needed && !report.stand_ins && !report.vhbas.is_empty()).then(|| too_old_to("fail over without a quorum"))
+    }
+
+    pub fn ignores_lun_rules(&self) -> Option<String> {
+        let is_needed = self.orders.borrow().vhbas.iter().any(|vhba| vhba.lun_rules.is_some());
+        let report = self.reports.borrow();
+        (is_needed && !report.lun_rules && !report.vhbas.is_empty())
+            .then(|| too_old_to("protect disks without a mount from other writers and volumes"))
+    }
+
+    pub fn pending_settings(&self) -> Option<String> {
+        let pending = self.pending.borrow();
+        (!pending.is_empty()).then(|| settings::describe(&pending))
     }
 
     pub fn problem(&self) -> Option<String> {

@@ -1,17 +1,19 @@
 //! The agent's order to the device daemon, and its wire format.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
+use std::time::Duration;
 
 use twinrail_datapath::auth::{Cipher, Demands, Policy, RailKey, RailKeys};
 use twinrail_datapath::{AdapterQos, QosClass};
 use twinrail_proto::domain::{AdapterId, DirectorId, Epoch, Name, RailAddresses};
+use twinrail_proto::grpc::convert::{read_lun_rules, write_lun_rules};
 use twinrail_proto::grpc::internal::v1::{DirectorPeer, HolderOrder, holder_order};
-use twinrail_storage::commands::initiator::Home;
+use twinrail_storage::commands::initiator::{Home, Timeouts};
 
 use crate::convert::{director, mask};
 use crate::keys::read_rail_keys;
 use crate::message_error::MessageError;
-use crate::vhba::{Assigned, Way};
+use crate::vhba::{Assigned, MountedLuns, Way};
 
 /// The vHBAs that this server has, and no others.
 #[derive(Debug, Default)]
@@ -32,10 +34,9 @@ pub struct Wanted {
     pub class: QosClass,
     /// See [`Way::source_luns`].
     pub source_luns: Option<BTreeMap<u32, String>>,
-    /// See [`Way::timeout_s`].
-    pub timeout_s: Option<u64>,
-    /// See [`Way::kept_luns`].
-    pub kept_luns: BTreeSet<u16>,
+    /// See [`Way::timeouts`].
+    pub timeouts: Option<Timeouts>,
+    pub mounted: MountedLuns,
 }
 
 impl Order {
@@ -47,7 +48,7 @@ impl Order {
             id: id.0,
         });
         let vhbas = self.vhbas.into_iter().map(
-            |(adapter, Wanted { assigned, home, up, class, source_luns, timeout_s, kept_luns })| holder_order::Vhba {
+            |(adapter, Wanted { assigned, home, up, class, source_luns, timeouts, mounted })| holder_order::Vhba {
                 adapter: adapter.0,
                 profile: assigned.profile.to_string(),
                 name: assigned.name.to_string(),
@@ -64,8 +65,11 @@ impl Order {
                 vm_user: assigned.vm_user,
                 prepared: source_luns.is_some(),
                 source_luns: source_luns.unwrap_or_default(),
-                timeout_s,
-                kept_luns: kept_luns.into_iter().map(u32::from).collect(),
+                timeout_s: timeouts.map(|timeouts| Duration::from_nanos(timeouts.array).as_secs()),
+                director_timeout_s: timeouts.map(|timeouts| Duration::from_nanos(timeouts.director).as_secs()),
+                kept_luns: mounted.kept.into_iter().map(u32::from).collect(),
+                expendable_luns: mounted.expendable.into_iter().map(u32::from).collect(),
+                lun_rules: assigned.lun_rules.map(write_lun_rules),
             },
         );
         let bytes = |key: Option<RailKey>| key.map(|key| key.0.to_vec()).unwrap_or_default();
@@ -130,6 +134,9 @@ impl Order {
                 source_luns,
                 timeout_s,
                 kept_luns,
+                director_timeout_s,
+                expendable_luns,
+                lun_rules,
             } = vhba;
             let assigned = Assigned {
                 profile: Name::new(profile)?,
@@ -138,6 +145,7 @@ impl Order {
                 bound_since,
                 mounted,
                 vm_user,
+                lun_rules: lun_rules.map(read_lun_rules),
             };
             let home = home.map(|it| Home { director: DirectorId(it), epoch: Epoch(epoch) });
             let policy = AdapterQos { max_mbps, burst_kib, ..AdapterQos::default() };
@@ -150,8 +158,8 @@ impl Order {
                     up: [rail_a_up, rail_b_up],
                     class,
                     source_luns: prepared.then_some(source_luns),
-                    timeout_s,
-                    kept_luns: mask(kept_luns)?,
+                    timeouts: timeout_s.map(|array| Timeouts::from_seconds(director_timeout_s.unwrap_or(array), array)),
+                    mounted: MountedLuns { kept: mask(kept_luns)?, expendable: mask(expendable_luns)? },
                 },
             );
         }
@@ -168,8 +176,8 @@ impl Wanted {
             up: [0, 1].map(|rail| self.up[rail].unwrap_or(known[rail])),
             class: self.class,
             source_luns: self.source_luns.clone(),
-            timeout_s: self.timeout_s,
-            kept_luns: self.kept_luns.clone(),
+            timeouts: self.timeouts,
+            mounted: self.mounted.clone(),
         }
     }
 }
@@ -182,16 +190,23 @@ mod tests {
     fn a_path_that_the_agent_does_not_know_stays_as_it_was_while_the_home_does() {
         let home = |director| Some(Home { director: DirectorId(director), epoch: Epoch(1) });
         let name = || Name::new("x").unwrap();
-        let assigned =
-            Assigned { profile: name(), name: name(), mask: [].into(), bound_since: 1, mounted: true, vm_user: None };
+        let assigned = Assigned {
+            profile: name(),
+            name: name(),
+            mask: [].into(),
+            bound_since: 1,
+            mounted: true,
+            vm_user: None,
+            lun_rules: None,
+        };
         let wanted = Wanted {
             assigned,
             home: home(1),
             up: [None, Some(false)],
             class: QosClass::default(),
             source_luns: None,
-            timeout_s: None,
-            kept_luns: [1].into(),
+            timeouts: None,
+            mounted: MountedLuns::default(),
         };
         assert_eq!(wanted.way(Some(Way { home: home(1), up: [true; 2], ..Way::default() })).up, [true, false]);
         assert_eq!(wanted.way(Some(Way { home: home(2), up: [true; 2], ..Way::default() })).up, [false; 2]);

@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use futures::future::LocalBoxFuture;
+use futures::future::{LocalBoxFuture, OptionFuture};
 use tokio::sync::{Notify, mpsc, watch};
 use tokio::task::JoinSet;
 use twinrail_common::clock;
@@ -107,7 +107,7 @@ struct Runner {
 
 /// Runs until a signal asks to stop. Devices and disks stay for the next agent. `text` is that of the configuration.
 pub fn run(config: ServerConfig, text: String) -> LocalBoxFuture<'static, Result<(), AgentError>> {
-    let launch = Launch { config: config.clone(), text };
+    let launch = Launch::new(config.clone(), text);
     Box::pin(run_until_told(config, None, Some(launch)))
 }
 
@@ -121,9 +121,11 @@ async fn run_until_told(
     devices: Option<Box<dyn Devices>>,
     launch: Option<Launch>,
 ) -> Result<(), AgentError> {
-    let keys = Keys::read(&config)?;
     let machine_id = machine_id(&config.state_dir)?;
     let _lock = lock(&config.state_dir, LINGERS).await?;
+    let launch = OptionFuture::from(launch.map(|launch| launch.settle(&machine_id))).await;
+    let config = launch.as_ref().map_or(config, |launch| launch.config.clone());
+    let keys = Keys::read(&config)?;
     let (news, mut events) = mpsc::channel(DATAPATH_NEWS);
     let (heard_sender, mut heard) = mpsc::channel(HEARD);
     let (request_sender, mut lease_requests) = mpsc::channel(HEARD);

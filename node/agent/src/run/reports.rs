@@ -56,6 +56,8 @@ impl Runner {
             (Reason::DeviceDaemonOutdated, self.daemon.too_old()),
             (Reason::DeviceDaemonOutdated, self.daemon.ignores_vms()),
             (Reason::DeviceDaemonOutdated, self.daemon.ignores_stand_ins(self.consents.stand_ins().next().is_some())),
+            (Reason::DeviceDaemonOutdated, self.daemon.ignores_lun_rules()),
+            (Reason::SettingsPending, self.daemon.pending_settings()),
             (Reason::RdmaFailed, self.daemon.rdma_failure()),
             (Reason::ClockSkew, self.keys.problem()),
         ];

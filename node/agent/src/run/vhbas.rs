@@ -34,16 +34,16 @@ impl Runner {
             self.up.contains(&it) && !self.path_table.borrow().is_avoided(&Machine::Director(it.0), it.1)
         };
         let up = Rail::ALL.map(|rail| path(rail).map(is_usable));
-        let kept_luns = self.applications.kept_luns(&assigned.profile, id);
-        let timeout_s = self.applications.mount_timeout_s().filter(|_| assigned.mounted);
+        let mounted = self.applications.mounted_luns(id, &assigned);
+        let timeouts = Some(self.applications.disk_timeouts(assigned.mounted));
         Wanted {
             assigned,
             home,
             up,
             class: self.datapath.qos_class(id),
             source_luns: self.arrivals.source_luns(id),
-            timeout_s,
-            kept_luns,
+            timeouts,
+            mounted,
         }
     }
 

@@ -1,7 +1,7 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-use twinrail_proto::domain::Name;
+use twinrail_proto::domain::{LunRules, Name};
 
 /// What a vHBA is called, and what it shows.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -16,6 +16,8 @@ pub struct Assigned {
     pub mounted: bool,
     /// Set for a virtual machine: the user who owns the sockets.
     pub vm_user: Option<u32>,
+    /// `None`: the cluster does not record the volumes and writers of LUNs yet.
+    pub lun_rules: Option<LunRules>,
 }
 
 impl Assigned {

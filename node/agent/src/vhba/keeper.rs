@@ -13,6 +13,7 @@ use twinrail_storage::disks::{DiskState, Vhba};
 
 use super::exports::{Access, Exports, Place};
 use super::memory::Remembered;
+use super::needs::{self, MountedLuns};
 use super::nodes::Nodes;
 use super::{Assigned, Common, paths, stale_guests};
 
@@ -71,6 +72,7 @@ pub struct Keeper {
 
 struct Shared {
     assigned: Mutex<Assigned>,
+    mounted: Mutex<MountedLuns>,
     told: Mutex<Told>,
 }
 
@@ -111,7 +113,8 @@ impl Keeper {
     ) -> std::io::Result<Self> {
         let folder = assigned.folder(&common.settings.run_dir);
         let mask = assigned.mask.clone();
-        let shared = Arc::new(Shared { assigned: Mutex::new(assigned), told: Mutex::default() });
+        let shared =
+            Arc::new(Shared { assigned: Mutex::new(assigned), mounted: Mutex::default(), told: Mutex::default() });
         let mut thread = Thread {
             adapter,
             common: Arc::clone(common),
@@ -133,6 +136,11 @@ impl Keeper {
 
     pub fn assign(&self, assigned: Assigned) {
         *self.shared.assigned.lock() = assigned;
+        self.bell.look();
+    }
+
+    pub fn set_mounted(&self, mounted: MountedLuns) {
+        *self.shared.mounted.lock() = mounted;
         self.bell.look();
     }
 
@@ -194,8 +202,13 @@ impl Thread {
         }
         self.remember(&disks);
         let places = disks.keys().map(|&lun| (lun, self.place(lun))).collect();
+        let has_outage = disks.values().any(needs::lacks_volume);
+        if has_outage {
+            let mounted = self.shared.mounted.lock().clone();
+            self.vhba.set_expendable(needs::expendable(&disks, &places, &mounted));
+        }
         self.tell(Told { disks, places, problem: self.problem.clone(), ended: false });
-        self.nodes.is_some() || !self.exports.problems.is_empty() || !self.problem.is_empty()
+        has_outage || self.nodes.is_some() || !self.exports.problems.is_empty() || !self.problem.is_empty()
     }
 
     fn access(&self) -> Access {

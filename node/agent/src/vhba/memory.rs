@@ -90,8 +90,10 @@ impl LunMemory {
 
     /// Durable when it returns.
     pub fn write(&self, adapter: AdapterId, remembered: &Remembered) -> Result<(), LunMemoryError> {
-        let Remembered { assigned: Assigned { profile, name, mask, bound_since, mounted: _, vm_user: _ }, units } =
-            remembered;
+        let Remembered {
+            assigned: Assigned { profile, name, mask, bound_since, mounted: _, vm_user: _, lun_rules: _ },
+            units,
+        } = remembered;
         let luns = units.iter().map(|(&lun, unit)| (lun, unit.into())).collect();
         let stored = Stored {
             profile: profile.clone(),
@@ -151,6 +153,7 @@ fn read(path: &Path) -> Option<Remembered> {
             bound_since: bound_since.unwrap_or(0),
             mounted: false,
             vm_user: None,
+            lun_rules: None,
         },
         units,
     })
@@ -256,6 +259,7 @@ pub(super) mod tests {
         let assigned = Assigned {
             mounted: false,
             vm_user: None,
+            lun_rules: None,
             profile: "web".parse().unwrap(),
             name: "fc0".parse().unwrap(),
             mask: [300].into(),

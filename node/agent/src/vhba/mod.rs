@@ -19,6 +19,7 @@ mod files;
 mod keeper;
 mod loops;
 mod memory;
+mod needs;
 mod nodes;
 mod paths;
 mod pin;
@@ -30,7 +31,7 @@ mod stale_guests;
 mod tests;
 pub mod usage;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -54,6 +55,7 @@ pub use common::Common;
 use keeper::Keeper;
 use memory::Remembered;
 pub use memory::{LunMemory, LunMemoryError};
+pub use needs::MountedLuns;
 pub use procfs::{is_mount_point, mount_options, users_of};
 pub use stack::{backing_file, disk_sequence, remaining_stack, stack};
 
@@ -61,7 +63,7 @@ pub use stack::{backing_file, disk_sequence, remaining_stack, stack};
 const LAST_WRITES: Duration = Duration::from_secs(2);
 
 /// A flush before disks are closed gives up when no director has served them for this long; the unwritten data is lost.
-/// It is enough to reconnect over the other rail, and does not hold up a shutdown for `io_timeout_s`.
+/// It is enough to reconnect over the other rail, and does not hold up a shutdown.
 pub const FLUSH_WITHOUT_DIRECTOR: Duration = Duration::from_secs(10);
 
 /// Where its commands go.
@@ -74,9 +76,8 @@ pub struct Way {
     /// On the target of a live move, until the guest resumes: the description of each LUN on the source.
     pub source_luns: Option<BTreeMap<u32, String>>,
     /// Replaces the timeouts of the server's `[vhba]`.
-    pub timeout_s: Option<u64>,
-    /// See [`Vhba::set_kept`].
-    pub kept_luns: BTreeSet<u16>,
+    pub timeouts: Option<Timeouts>,
+    pub mounted: MountedLuns,
 }
 
 /// All vHBAs that this server has.
@@ -219,7 +220,7 @@ impl Vhbas {
             adapter,
             // A restarted vHBA numbers its attempts and commands from the beginning.
             incarnation: Incarnation::from_random(rand::random()),
-            timeouts: timeouts(&self.common.settings, None),
+            timeouts: configured_timeouts(&self.common.settings).unwrap_or(Timeouts::NONE),
         };
         let addresses = AgentAddresses {
             own: self.rails,
@@ -239,6 +240,7 @@ impl Vhbas {
         match self.try_begin(adapter, &assigned, config) {
             Ok((vhba, keeper)) => {
                 tracing::info!(adapter = adapter.0, profile = %assigned.profile, vhba = %assigned.name, "vHBA started");
+                vhba.set_rules(assigned.lun_rules.clone());
                 let way = Way { up: [true; 2], ..Way::default() };
                 let mut running = Running { assigned, way, vhba, keeper, released: None };
                 if let Some((assigned, way)) = self.wanted.get(&adapter) {
@@ -284,11 +286,16 @@ impl Running {
     }
 
     fn adopt(&mut self, assigned: &Assigned, way: Way, settings: &VhbaSettings) {
-        if self.way.kept_luns != way.kept_luns {
-            self.vhba.set_kept(way.kept_luns.clone());
+        if self.way.mounted != way.mounted {
+            self.vhba.set_awaited(way.mounted.kept.clone());
+            self.keeper.set_mounted(way.mounted.clone());
         }
-        if self.way.timeout_s != way.timeout_s {
-            self.vhba.set_timeouts(timeouts(settings, way.timeout_s));
+        if self.way.timeouts != way.timeouts {
+            self.vhba.set_timeouts(way.timeouts.or(configured_timeouts(settings)).unwrap_or(Timeouts::NONE));
+        }
+        // Before the home, so that no command precedes them.
+        if self.assigned.lun_rules != assigned.lun_rules {
+            self.vhba.set_rules(assigned.lun_rules.clone());
         }
         if self.assigned != *assigned {
             self.keeper.assign(assigned.clone());
@@ -316,8 +323,6 @@ pub fn remove_abandoned_disks(machine_id: &str) {
     twinrail_storage::tcmu::remove_abandoned(&nodes::prefix(machine_id));
 }
 
-fn timeouts(settings: &VhbaSettings, timeout_s: Option<u64>) -> Timeouts {
-    let seconds = timeout_s.map_or([settings.io_timeout_s, settings.array_timeout_s()], |seconds| [seconds; 2]);
-    let [director, array] = seconds.map(|seconds| seconds.saturating_mul(1_000_000_000));
-    Timeouts { director, array }
+pub fn configured_timeouts(settings: &VhbaSettings) -> Option<Timeouts> {
+    settings.timeouts_s().map(|(director, array)| Timeouts::from_seconds(director, array))
 }

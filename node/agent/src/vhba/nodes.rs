@@ -31,9 +31,8 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 /// The largest block of a loop device: a page.
 const LARGEST_BLOCK: u32 = 4096;
 
-/// Added to our own timeouts for a SCSI disk, so that the kernel does not give up first. A home waits up to 120 s for a
-/// lost command.
-const SCSI_TIMEOUT_MARGIN: Duration = Duration::from_secs(150);
+/// The kernel must not give up on a SCSI disk's command before the vHBA does. Its timers end at 24 days.
+const SCSI_TIMEOUT: Duration = Duration::from_secs(20 * 86_400);
 
 /// What names of this machine begin with.
 pub fn prefix(machine_id: &str) -> String {
@@ -67,8 +66,7 @@ pub struct Nodes {
     prefix: String,
     /// Of the vHBA.
     folder: PathBuf,
-    /// Set if the devices are SCSI disks.
-    scsi_timeout: Option<Duration>,
+    scsi_disks: bool,
     files: Option<Files>,
     closes: Option<Closes>,
     devices: BTreeMap<u16, Node>,
@@ -80,9 +78,15 @@ impl Nodes {
     pub fn new(Common { machine_id, settings, .. }: &Common, adapter: AdapterId, folder: &Path) -> Self {
         let prefix = format!("{}{}", prefix(machine_id), adapter.0);
         let (devices, problems) = (BTreeMap::new(), BTreeMap::new());
-        let timeout = Duration::from_secs(settings.array_timeout_s()) + SCSI_TIMEOUT_MARGIN;
-        let scsi_timeout = settings.scsi_disks.then_some(timeout);
-        Self { prefix, scsi_timeout, folder: folder.to_owned(), files: None, closes: None, devices, problems }
+        Self {
+            prefix,
+            scsi_disks: settings.scsi_disks,
+            folder: folder.to_owned(),
+            files: None,
+            closes: None,
+            devices,
+            problems,
+        }
     }
 
     /// Makes and removes what it takes. What did not work is tried again by the next call.
@@ -187,13 +191,11 @@ impl Nodes {
         if block > LARGEST_BLOCK {
             return Err(format!("block devices do not support {block}-byte blocks; use the NBD export instead"));
         }
-        let (driver, device) = match self.scsi_timeout {
-            Some(timeout) => {
-                ScsiDisk::create((&self.prefix, lun), &unit.facts, timeout, vhba.scsi_device(lun, generation))
-                    .map(|(disk, device)| (Driver::Scsi(disk), device))
-                    .map_err(|error| format!("cannot create a SCSI disk: {error}"))?
-            }
-            None => self.make_loop(lun, file(&self.prefix, lun, generation, unit, vhba), block)?,
+        let (driver, device) = match self.scsi_disks {
+            true => ScsiDisk::create((&self.prefix, lun), &unit.facts, SCSI_TIMEOUT, vhba.scsi_device(lun, generation))
+                .map(|(disk, device)| (Driver::Scsi(disk), device))
+                .map_err(|error| format!("cannot create a SCSI disk: {error}"))?,
+            false => self.make_loop(lun, file(&self.prefix, lun, generation, unit, vhba), block)?,
         };
         tracing::info!(lun, ?device, "device node created");
         if let Err(error) = link(&self.folder, lun, &device) {

@@ -37,20 +37,31 @@ pub fn device(
 }
 
 fn lun(lun: u16, state: &DiskState, place: &Place, assigned: &Assigned) -> wire::Lun {
-    let DiskState { generation: _, unit, confirmed: _, problem, outage } = state;
+    let DiskState { generation: _, unit, confirmed: _, problem, outage, awaits_claim, was_refused, has_key } = state;
     let Place { socket, device, problem: place_problem } = place;
     let text = |path: &Option<PathBuf>| path.as_ref().map_or_else(String::new, |it| it.display().to_string());
     let facts = unit.as_ref().map(|it| &it.facts);
+    let advice = match outage {
+        Some(Outage::OtherVolume) => format!(
+            ". Map that volume again, or accept this one with `twinrail vhba accept-volume {}/{} {lun}`",
+            assigned.profile, assigned.name
+        ),
+        _ => String::new(),
+    };
     wire::Lun {
+        awaits_claim: *awaits_claim,
+        was_refused: *was_refused,
+        has_key: *has_key,
         lun: lun.into(),
         octets: facts.map_or(0, |it| it.export("").size),
         block_length: facts.map_or(0, |it| it.block_length),
         export: text(socket),
         device: text(device),
-        problem: [problem, place_problem].into_iter().find(|it| !it.is_empty()).cloned().unwrap_or_default(),
+        problem: [problem, place_problem].into_iter().find(|it| !it.is_empty()).cloned().unwrap_or_default() + &advice,
         reason: match outage {
             Some(Outage::Missing) => Reason::LunMissing.into(),
             Some(Outage::OtherVolume) => Reason::VolumeChanged.into(),
+            Some(Outage::Unclaimed) => Reason::ClaimPending.into(),
             None if problem.is_empty() => reason_if(Reason::LunExportFailed, place_problem),
             Some(Outage::Unidentified) | None => Reason::LunUnusable.into(),
         },

@@ -56,7 +56,7 @@ impl World {
     fn agent(&self) -> Vhbas {
         let settings = VhbaSettings {
             run_dir: self.run_dir(),
-            io_timeout_s: 60,
+            io_timeout_s: Some(60),
             array_timeout_s: None,
             device_nodes: self.device_nodes,
             scsi_disks: false,
@@ -92,6 +92,7 @@ impl World {
             bound_since: 1,
             mounted: false,
             vm_user: None,
+            lun_rules: None,
         };
         vhbas.set([(ADAPTER, (assigned, Way { home: Some(home), up: [true; 2], ..Way::default() }))].into());
     }

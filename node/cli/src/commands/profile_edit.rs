@@ -38,7 +38,7 @@ pub struct NewProfile {
     /// Add a vHBA, as NAME,san=SAN,wwn-pool=POOL (repeatable). The only SAN or pool is the default.
     ///
     /// The vHBA is in addition to those of the template. For fixed WWNs, replace wwn-pool with wwpn=WWN,wwnn=WWN.
-    /// Optional keys: luns=LUN+LUN, boot-lun=LUN, qos=POLICY.
+    /// Optional keys: luns=LUN+LUN, boot-lun=LUN, shared-luns=LUN+LUN, qos=POLICY.
     #[arg(long)]
     vhba: Vec<VhbaWords>,
     #[command(flatten)]

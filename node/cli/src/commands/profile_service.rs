@@ -55,7 +55,9 @@ impl ServiceControl {
     pub async fn accept_volume(self, session: &Session, mount: String) -> Result<(), Failure> {
         let name = full(ResourceKind::Profile, &self.name);
         let etag = self.precondition.etag();
-        let mut response = send!(session, profiles.accept_volume(AcceptVolumeRequest { name, mount, etag }));
+        let vhba = String::new();
+        let lun = 0;
+        let mut response = send!(session, profiles.accept_volume(AcceptVolumeRequest { name, mount, vhba, lun, etag }));
         if !self.no_wait {
             wait(session, &mut response.profile).await?;
         }

@@ -92,7 +92,7 @@ pub struct Adapters {
     vnic: Vec<VnicWords>,
     /// Define a vHBA, as NAME,san=SAN,wwn-pool=POOL (repeatable). The only SAN or pool is the default.
     ///
-    /// Optional keys: luns=LUN+LUN, boot-lun=LUN, qos=POLICY.
+    /// Optional keys: luns=LUN+LUN, boot-lun=LUN, shared-luns=LUN+LUN, qos=POLICY.
     #[arg(long)]
     vhba: Vec<VhbaWords>,
 }

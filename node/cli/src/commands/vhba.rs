@@ -12,9 +12,10 @@ use twinrail_proto::grpc::v1;
 use super::adapter::{AdapterCommand, AdapterOptions, device, epoch, run_vhba, split};
 use super::traffic::traffic_facts;
 use super::verbs::Content;
+use crate::Precondition;
 use crate::failure::Failure;
 use crate::output::{Readable, home, table};
-use crate::session::Session;
+use crate::session::{Session, send};
 use crate::spec::{Words, wwn_source};
 use crate::text::{NOTHING, format_bytes, full, full_or_nothing, numbers, or_nothing, rough, short, yes};
 
@@ -28,6 +29,18 @@ pub enum VhbaCommand {
         #[arg(value_name = "PROFILE/ADAPTER")]
         name: String,
     },
+    /// Let a LUN be the volume that the array presents now, or stop waiting for a LUN that is gone.
+    ///
+    /// Writes that wait for the previous volume are discarded, and its block device and NBD export fail.
+    AcceptVolume {
+        /// Profile and adapter name.
+        #[arg(value_name = "PROFILE/ADAPTER")]
+        name: String,
+        /// Number of the LUN.
+        lun: u32,
+        #[command(flatten)]
+        precondition: Precondition,
+    },
 }
 
 impl VhbaCommand {
@@ -39,6 +52,21 @@ impl VhbaCommand {
                 let request = v1::RescanVhbaRequest { name: format!("{parent}/vhbas/{own}") };
                 let response = session.vhbas().rescan_vhba(session.ask(request)).await?.into_inner();
                 session.print_one(&response.vhba.unwrap_or_default());
+                Ok(())
+            }
+            Self::AcceptVolume { name, lun, precondition } => {
+                let (name, vhba) = split(&name, "vhbas")?;
+                let vhba = vhba.to_string();
+                let mount = String::new();
+                let etag = precondition.etag();
+                let response =
+                    send!(session, profiles.accept_volume(AcceptVolumeRequest { name, mount, vhba, lun, etag }));
+                session.print_changed(
+                    &response,
+                    response.profile.as_ref(),
+                    response.outcome.as_ref(),
+                    "volume accepted",
+                );
                 Ok(())
             }
         }
@@ -74,6 +102,12 @@ pub struct VhbaContent {
     /// Clear the boot LUN.
     #[arg(long)]
     no_boot_lun: bool,
+    /// LUNs that other profiles may write at the same time, if they declare them shared too.
+    #[arg(long, value_name = "LUN,…", value_delimiter = ',', conflicts_with = "no_shared_luns")]
+    shared_luns: Option<Vec<u32>>,
+    /// Declare no LUN as shared (the default for a new vHBA).
+    #[arg(long)]
+    no_shared_luns: bool,
 }
 
 impl AdapterOptions for VhbaContent {
@@ -84,7 +118,8 @@ impl Content for VhbaContent {
     type Message = v1::Vhba;
 
     fn write_into(self, vhba: &mut v1::Vhba) -> Result<(), Failure> {
-        let Self { san, wwn_pool, wwpn, wwnn, qos, luns, all_luns, boot_lun, no_boot_lun } = self;
+        let Self { san, wwn_pool, wwpn, wwnn, qos, luns, all_luns, boot_lun, no_boot_lun, shared_luns, no_shared_luns } =
+            self;
         let source = wwn_source(wwpn.as_deref(), wwnn.as_deref(), wwn_pool.as_deref()).map_err(Failure::Usage)?;
         if source.is_some() {
             vhba.wwn_source = source;
@@ -101,6 +136,9 @@ impl Content for VhbaContent {
         if boot_lun.is_some() || no_boot_lun {
             vhba.boot_lun = boot_lun;
         }
+        if let Some(luns) = shared_luns.or(no_shared_luns.then(Vec::new)) {
+            vhba.shared_luns = luns;
+        }
         Ok(())
     }
 }
@@ -113,7 +151,8 @@ impl FromStr for VhbaWords {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        let words = Self(Words::parse(text, &["san", "wwn-pool", "wwpn", "wwnn", "qos", "luns", "boot-lun"])?);
+        let words =
+            Self(Words::parse(text, &["san", "wwn-pool", "wwpn", "wwnn", "qos", "luns", "boot-lun", "shared-luns"])?);
         words.settings()?;
         Ok(words)
     }
@@ -128,6 +167,7 @@ impl VhbaWords {
             wwn_pool: words.reference("wwn-pool", ResourceKind::Pool),
             lun_mask: words.numbers("luns")?.unwrap_or_default(),
             boot_lun: words.number("boot-lun")?,
+            shared_luns: words.numbers("shared-luns")?.unwrap_or_default(),
         })
     }
 
@@ -187,6 +227,7 @@ impl Readable for v1::Vhba {
             ("epoch", epoch(self.home.as_ref())),
             ("device", device(self.device.as_ref())),
         ];
+        facts.extend((!self.shared_luns.is_empty()).then(|| ("shared LUNs", numbers(&self.shared_luns))));
         facts.extend((!self.initiator_name.is_empty()).then(|| ("initiator", self.initiator_name.clone())));
         if let Some(path) = &self.path {
             facts.extend(
@@ -224,7 +265,8 @@ impl Readable for v1::Vhba {
     }
 }
 
-const LUN_HEADINGS: &[&str] = &["LUN", "SIZE", "BLOCK", "PRODUCT", "READ-ONLY", "EXPORT", "DEVICE", "PROBLEM"];
+const LUN_HEADINGS: &[&str] =
+    &["LUN", "SIZE", "BLOCK", "PRODUCT", "READ-ONLY", "WRITER", "EXPORT", "DEVICE", "PROBLEM"];
 
 fn lun_row(it: &v1::VhbaLun) -> Vec<String> {
     vec![
@@ -233,6 +275,7 @@ fn lun_row(it: &v1::VhbaLun) -> Vec<String> {
         it.block_length.to_string(),
         or_nothing(&it.product),
         yes(it.read_only),
+        if it.writer && it.shared { "shared".to_owned() } else { yes(it.writer) },
         or_nothing(&it.export),
         or_nothing(&it.device),
         or_nothing(&it.problem),

@@ -138,8 +138,12 @@ mod tests {
         ];
         let expected = "datadir directors[2].rail_b telemetry.log_json data_dir cluster timing.lease_ms";
         assert_eq!(fields(DIRECTOR_SAMPLE, &edits), ("director", expected.to_owned()));
-        let edits =
-            [("\"/run/", "\"run/"), ("_s = 60", "_s = 0"), ("\"d2\"", "\"d1\""), ("log = \"info\"", "log = \"a=b\"")];
+        let edits = [
+            ("\"/run/", "\"run/"),
+            ("# io_timeout_s = 60", "io_timeout_s = 0"),
+            ("\"d2\"", "\"d1\""),
+            ("log = \"info\"", "log = \"a=b\""),
+        ];
         let expected = "directors.name vhba.run_dir vhba.io_timeout_s applications telemetry.log";
         assert_eq!(fields(SERVER_SAMPLE, &edits), ("server", expected.to_owned()));
         let edits = [("1.2:7400", "1.2:74000"), ("id = 3", "id = 1")];

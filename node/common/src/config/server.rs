@@ -82,9 +82,9 @@ fn mount_dir() -> PathBuf {
 pub struct VhbaSettings {
     /// Exports are sockets `PROFILE/VHBA/lunN.sock` in here.
     pub run_dir: PathBuf,
-    /// How long I/O waits for a director before it fails.
-    pub io_timeout_s: u64,
-    /// How long I/O waits for an unreachable array. See [`VhbaSettings::array_timeout_s`] for the default.
+    /// How long I/O waits for a director before it fails. See [`VhbaSettings::timeouts_s`] for the default.
+    pub io_timeout_s: Option<u64>,
+    /// How long I/O waits for an unreachable array.
     pub array_timeout_s: Option<u64>,
     /// Whether each LUN is a block device as well: a loop device on a file that the agent serves.
     pub device_nodes: bool,
@@ -102,7 +102,7 @@ impl Default for VhbaSettings {
     fn default() -> Self {
         Self {
             run_dir: "/run/twinrail".into(),
-            io_timeout_s: IO_TIMEOUT_S,
+            io_timeout_s: None,
             array_timeout_s: None,
             device_nodes: false,
             scsi_disks: false,
@@ -112,9 +112,6 @@ impl Default for VhbaSettings {
         }
     }
 }
-
-const IO_TIMEOUT_S: u64 = 60;
-const ARRAY_TIMEOUT_S: u64 = 180;
 
 /// Permissions of a file; text: octal digits, as `chmod` takes them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
@@ -136,17 +133,21 @@ impl VhbaSettings {
         self.device_nodes || self.scsi_disks
     }
 
-    /// Where only `io_timeout_s` was changed, it goes for the array too: it did before there were two.
-    pub fn array_timeout_s(&self) -> u64 {
-        let unset = if self.io_timeout_s == IO_TIMEOUT_S { ARRAY_TIMEOUT_S } else { self.io_timeout_s };
-        self.array_timeout_s.unwrap_or(unset)
+    /// The waits for a director and for the array. `None`: neither has a limit.
+    pub fn timeouts_s(&self) -> Option<(u64, u64)> {
+        let director = self.io_timeout_s.or(self.array_timeout_s)?;
+        // The sample file of earlier releases sets 60 s, which does not outlast the restart of an array.
+        let array = self.array_timeout_s.unwrap_or(if director == 60 { 180 } else { director });
+        Some((director, array))
     }
 
     fn problems(&self) -> [Option<Problem>; 3] {
-        let is_array_wrong = self.array_timeout_s.is_some_and(|it| !(self.io_timeout_s..=86_400).contains(&it));
+        let is_io_wrong = self.io_timeout_s.is_some_and(|seconds| !(1..=86_400).contains(&seconds));
+        let least = self.io_timeout_s.unwrap_or(1);
+        let is_array_wrong = self.array_timeout_s.is_some_and(|seconds| !(least..=86_400).contains(&seconds));
         [
             check_path("vhba.run_dir", Some(&self.run_dir)).err().or(relative("vhba.run_dir", &self.run_dir)),
-            problem_if(!(1..=86_400).contains(&self.io_timeout_s), "vhba.io_timeout_s", "must be 1 to 86400 (a day)"),
+            problem_if(is_io_wrong, "vhba.io_timeout_s", "must be 1 to 86400 (a day)"),
             problem_if(is_array_wrong, "vhba.array_timeout_s", "must be io_timeout_s to 86400 (a day)"),
         ]
     }

@@ -365,7 +365,7 @@ impl Api {
         *device = self.device(state, profile, id, home, network);
         if let Some(vhba) = T::as_vhba(&mut message) {
             add_initiator_name(state, vhba);
-            profile.binding.iter().for_each(|binding| self.add_report(vhba, &binding.server));
+            profile.binding.iter().for_each(|binding| self.add_report(state, vhba, &binding.server));
         }
         message
     }

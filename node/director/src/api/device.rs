@@ -74,7 +74,7 @@ impl Api {
             let device = self.device_on(&server, AdapterId(vhba.adapter_id), vhba.home.as_ref(), &vhba.san);
             let guarantee_problem = guarantee_problem(state, AdapterId(vhba.adapter_id));
             vhba.device = Some(v1::Device { name, guarantee_problem, ..device });
-            self.add_report(vhba, &server);
+            self.add_report(state, vhba, &server);
         }
     }
 
@@ -116,11 +116,15 @@ impl Api {
     }
 
     /// What the agent of its server says of a vHBA.
-    pub fn add_report(&self, vhba: &mut v1::Vhba, server: &Name) {
-        if let Some(VhbaReport { luns, path }) = self.cluster.vhba(server, AdapterId(vhba.adapter_id)) {
-            let held = luns.iter().find(|lun| matches!(lun.reason(), Reason::LunMissing | Reason::VolumeChanged));
+    pub fn add_report(&self, state: &State, vhba: &mut v1::Vhba, server: &Name) {
+        let adapter = AdapterId(vhba.adapter_id);
+        let profile = state.adapter(adapter).map(|(profile, _)| profile);
+        if let Some(VhbaReport { luns, path }) = self.cluster.vhba(server, adapter) {
+            let held = luns
+                .iter()
+                .find(|lun| matches!(lun.reason(), Reason::LunMissing | Reason::VolumeChanged | Reason::ClaimPending));
             let held = held.map(|lun| (lun.reason(), format!("LUN {}: {}", lun.lun, lun.problem)));
-            vhba.luns = luns.into_iter().map(write_lun).collect();
+            vhba.luns = luns.into_iter().map(|lun| write_lun(lun, profile, adapter)).collect();
             vhba.path = Some(write_path(path, vhba.home.as_ref()));
             if let Some((reason, problem)) = held.or(not_shown(vhba).map(|text| (Reason::LunMissing, text)))
                 && let Some(device) = vhba.device.as_mut().filter(|it| it.state() == v1::DeviceState::Up)
@@ -266,7 +270,7 @@ fn write_device(state: v1::DeviceState, v1::Problem { reason, text }: v1::Proble
     v1::Device { state: state.into(), problem: text, reason, ..Default::default() }
 }
 
-fn write_lun(lun: internal::Lun) -> v1::VhbaLun {
+fn write_lun(lun: internal::Lun, profile: Option<&Profile>, adapter: AdapterId) -> v1::VhbaLun {
     let internal::Lun {
         lun,
         octets,
@@ -280,9 +284,14 @@ fn write_lun(lun: internal::Lun) -> v1::VhbaLun {
         description: _,
         identity: _,
         fingerprint: _,
+        awaits_claim: _,
+        was_refused: _,
+        has_key: _,
     } = lun;
     let reason = reason_of(reason, &problem).into();
-    v1::VhbaLun { lun, octets, block_length, product, read_only, export, device, problem, reason }
+    let writer = profile.and_then(|profile| profile.lun_record(adapter, lun)).is_some_and(|record| record.is_writer);
+    let shared = profile.is_some_and(|profile| profile.shares_lun(adapter, lun));
+    v1::VhbaLun { lun, octets, block_length, product, read_only, export, device, problem, reason, writer, shared }
 }
 
 fn write_path(path: internal::VhbaPath, home: Option<&v1::Home>) -> v1::VhbaPath {

@@ -94,11 +94,12 @@ pub fn read_vhba(message: v1::Vhba, at: &Path<'_>, problems: &mut Problems) -> O
         device: _,
         lun_mask,
         boot_lun,
+        shared_luns,
         session: _,
         luns: _,
         path: _,
     } = message;
-    let luns = read_luns(&lun_mask, boot_lun, at, problems);
+    let luns = read_luns(&lun_mask, boot_lun, &shared_luns, at, problems);
     let wwn = read_wwn_source(wwn_source, at, problems);
     let san = parse_reference(ResourceKind::San, &san, &at.field("san"), problems);
     let qos = parse_optional_reference(ResourceKind::QosPolicy, &qos_policy, &at.field("qos_policy"), problems);
@@ -157,6 +158,7 @@ mod tests {
             last_move: None,
             service_state: Default::default(),
             volumes: Vec::new(),
+            lun_records: Vec::new(),
             vnics: [(name("eth0"), vnic)].into(),
             vhbas: [(name("hba0"), vhba)].into(),
             binding: Some(Binding {

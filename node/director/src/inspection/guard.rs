@@ -149,7 +149,7 @@ fn can_disrupt(operation: &Operation) -> bool {
         UpdateVnic { .. } | DeleteVnic { .. } | UpdateVhba { .. } | DeleteVhba { .. } => true,
         CancelRelease { .. } => true,
         // The interruption is what the operator asks for, and the disks stay.
-        ControlService { .. } | AcceptVolume { .. } => false,
+        ControlService { .. } | AcceptVolume { .. } | AcceptLunVolume { .. } => false,
         AdvanceMove { step, .. } => match step {
             MoveStep::Prepare { .. } => true,
             // Directors take these steps themselves.

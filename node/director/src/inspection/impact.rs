@@ -390,7 +390,7 @@ mod tests {
         };
         let [wwpn, wwnn] = [1, 2].map(|it| Wwn::new(0x5001_4380_0000_0000 + it).unwrap());
         let (wwn_source, luns) =
-            (WwnSource::Fixed { wwpn, wwnn }, LunChoice { mask: [lun(1), lun(2)].into(), boot: None });
+            (WwnSource::Fixed { wwpn, wwnn }, LunChoice { mask: [lun(1), lun(2)].into(), ..LunChoice::default() });
         let vhba = Vhba {
             name: name("hba0"),
             id: AdapterId(2),
@@ -410,6 +410,7 @@ mod tests {
             last_move: None,
             service_state: Default::default(),
             volumes: Vec::new(),
+            lun_records: Vec::new(),
             vnics: [(name("eth0"), vnic)].into(),
             vhbas: [(name("hba0"), vhba)].into(),
             binding: Some(Binding { phase, renamed, ..Binding::active(name("s1"), None) }),

@@ -6,10 +6,12 @@ use std::time::Duration;
 use futures::future::join_all;
 use serde::{Deserialize, Serialize};
 use twinrail_datapath::Machine;
-use twinrail_proto::domain::{AdapterId, ClusterProblem, Name, PathGrades, Profile, Rail, Vhba};
+use twinrail_proto::domain::{AdapterId, ClusterProblem, MAX_LUNS, Name, PathGrades, Profile, Rail, Vhba};
 use twinrail_proto::grpc::convert::read_path_grades;
+use twinrail_proto::grpc::internal::v1::Lun;
 use twinrail_proto::grpc::internal::v1::monitor_service_client::MonitorServiceClient;
 use twinrail_proto::grpc::v1::{ApplicationState, ApplicationStatus, Reason, StepState};
+use twinrail_raft_store::state::LunRefusal;
 use twinrail_raft_store::state::{State, Versioned};
 
 use super::shared::Snapshot;
@@ -20,6 +22,7 @@ use crate::problems::profiles::network_of;
 use crate::raft::{MAX_MESSAGE, decode, encode};
 use crate::servers::devices::missing_luns;
 use crate::servers::hub::VhbaReport;
+use crate::servers::lun_rules::found_lun;
 
 /// A director answers from memory.
 const TIMEOUT: Duration = Duration::from_secs(1);
@@ -161,6 +164,8 @@ fn profile_report(cluster: &Cluster, state: &State, found: &Versioned<Profile>, 
     for vhba in profile.vhbas.values() {
         if let Some(seen) = cluster.vhba(server, vhba.id) {
             add_disks(&mut report, vhba, &seen);
+            let refused = seen.luns.iter().filter(|lun| lun.was_refused);
+            report.warnings.extend(refused.filter_map(|lun| refusal(state, profile, vhba, lun)));
         }
     }
     if let Some(status) = cluster.application_status(state, found) {
@@ -178,15 +183,26 @@ fn add_disks(report: &mut ProfileReport, vhba: &Vhba, VhbaReport { luns, path }:
         report.faults.entry(vhba.id).or_insert(Cause::new(Reason::LunMissing, text));
     }
     // An array's controller appears as a LUN without a size.
-    for lun in luns.iter().filter(|lun| lun.octets > 0 && !lun.problem.is_empty()) {
+    let is_disk = |lun: &&Lun| lun.octets > 0 || lun.reason() == Reason::VolumeChanged;
+    for lun in luns.iter().filter(is_disk).filter(|lun| !lun.problem.is_empty()) {
         let text = format!("LUN {} of {}: {}", lun.lun, vhba.name, lun.problem);
         match lun.reason() {
-            reason @ (Reason::LunMissing | Reason::VolumeChanged) => {
+            reason @ (Reason::LunMissing | Reason::VolumeChanged | Reason::ClaimPending) => {
                 _ = report.faults.entry(vhba.id).or_insert(Cause::new(reason, text))
             }
             _ => report.warnings.push(Cause::new(Reason::LunUnusable, text)),
         }
     }
+}
+
+/// Why a LUN has refused writes, if the cause still exists.
+fn refusal(state: &State, profile: &Profile, vhba: &Vhba, lun: &Lun) -> Option<Cause> {
+    let cause = match state.check_lun_claim(profile, &found_lun(vhba.id, lun)).err()? {
+        LunRefusal::Writer(writer) => format!("profile {} writes to the same disk", writer.name),
+        LunRefusal::TooMany => format!("the vHBA has records of {MAX_LUNS} other LUNs; hide some with `--luns`"),
+        LunRefusal::OtherVolume => return None,
+    };
+    Some(Cause::new(Reason::DiskHasWriter, format!("writes to LUN {} of {} fail: {cause}", lun.lun, vhba.name)))
 }
 
 fn application(profile: &Profile, status: &ApplicationStatus) -> Application {

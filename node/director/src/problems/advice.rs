@@ -53,7 +53,12 @@ fn template(reason: Reason) -> Option<&'static str> {
             "Check the LUN and its mapping on the array, then run `twinrail vhba rescan PROFILE/VHBA`."
         }
         VolumeChanged => {
-            "Map the previous volume again. If the new one is intended, run `twinrail profile accept-volume PROFILE MOUNT`."
+            "Map the previous volume again. If the new one is intended, run `twinrail profile accept-volume PROFILE MOUNT`, \
+             or `twinrail vhba accept-volume PROFILE/VHBA LUN`."
+        }
+        DiskHasWriter => {
+            "Fix the mapping on the array, or undeploy the other profile. If both must write to the disk, run \
+             `twinrail vhba update PROFILE/VHBA --shared-luns LUN` for each."
         }
         DiskErrors => {
             "Check that the array is healthy, and has the LUNs and free space. Then use the disk: only successful I/O \

@@ -3,13 +3,13 @@
 use twinrail_control::needs_permit;
 use twinrail_datapath::AdapterQos;
 use twinrail_proto::domain::{AdapterId, Binding, BindingPhase, Mount, Name, Profile, Timing, Vhba, VlanMode, Vnic};
-use twinrail_proto::grpc::convert::write_luns;
+use twinrail_proto::grpc::convert::{write_lun_numbers, write_lun_rules};
 use twinrail_proto::grpc::internal::v1::{
     self as wire, AssignedMount, AssignedProfile, AssignedVhba, AssignedVnic, DirectorMessage, DirectorPeer,
 };
 use twinrail_raft_store::state::{Link, State};
 
-use super::disk_claims;
+use super::{disk_claims, lun_rules};
 use crate::core::Core;
 use crate::serving::table::adapter_qos;
 
@@ -62,12 +62,17 @@ fn timing(timing: Timing) -> wire::Timing {
 fn profile(core: &Core, state: &State, profile: &Profile) -> AssignedProfile {
     let releasing = profile.binding.as_ref().is_some_and(|it| matches!(it.phase, BindingPhase::Releasing { .. }));
     let dependency = |name: &Name| (name.to_string(), core.agents.running_dependencies.lock().contains(name));
+    let request = disk_claims::request(core, state, profile).unwrap_or_default();
+    let with_rules = |assigned: AssignedVhba| {
+        let rules = lun_rules::assigned(state, profile, AdapterId(assigned.adapter), &request.refused_luns);
+        AssignedVhba { lun_rules: rules.map(write_lun_rules), ..assigned }
+    };
     AssignedProfile {
         name: profile.name_there().to_string(),
         revision: state.profiles()[&profile.name].modified.0,
         releasing,
         needs_permit: needs_permit(state, profile),
-        claims: disk_claims::assigned(core, state, profile),
+        claims: disk_claims::assigned(state, profile, &request),
         vm: profile.application.vm,
         max_restarts: profile.application.recovery.restart_limit().unwrap_or_default(),
         maintenance: profile.application.recovery.maintenance,
@@ -82,7 +87,7 @@ fn profile(core: &Core, state: &State, profile: &Profile) -> AssignedProfile {
         mounts: profile.application.mounts.iter().filter_map(|(name, it)| mount(profile, name, it)).collect(),
         service: profile.application.service.as_ref().map(Name::to_string).unwrap_or_default(),
         vnics: profile.vnics.values().map(|it| vnic(core, profile, it)).collect(),
-        vhbas: profile.vhbas.values().map(|it| vhba(core, profile, it)).collect(),
+        vhbas: profile.vhbas.values().map(|it| with_rules(vhba(core, profile, it))).collect(),
     }
 }
 
@@ -138,7 +143,6 @@ fn vnic(core: &Core, profile: &Profile, vnic: &Vnic) -> AssignedVnic {
 }
 
 fn vhba(core: &Core, profile: &Profile, vhba: &Vhba) -> AssignedVhba {
-    let (lun_mask, boot_lun) = write_luns(&vhba.luns);
     AssignedVhba {
         adapter: vhba.id.0,
         name: profile.adapter_there(vhba.id, &vhba.name).to_string(),
@@ -149,8 +153,9 @@ fn vhba(core: &Core, profile: &Profile, vhba: &Vhba) -> AssignedVhba {
         home: vhba.home.director.as_ref().map(Name::to_string).unwrap_or_default(),
         successors: vhba.home.successors.iter().map(Name::to_string).collect(),
         carrying: core.control.read(|it| it.carries(vhba.id, vhba.home.epoch)),
-        lun_mask,
-        boot_lun,
+        lun_mask: write_lun_numbers(&vhba.luns.mask),
+        boot_lun: vhba.luns.boot.map(|lun| lun.get().into()),
+        lun_rules: None,
         source_luns: Default::default(),
     }
 }

@@ -6,15 +6,17 @@ use std::time::Duration;
 
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep, timeout};
-use twinrail_proto::domain::{BindingPhase, Claims, MountSource, Name, Profile, Revision, Volume};
+use twinrail_control::writers::{self, Decision, SeenLuns};
+use twinrail_proto::domain::{BindingPhase, Claims, FoundLun, MountSource, Name, Profile};
 use twinrail_proto::grpc::convert::{
     read_address_claims, read_volumes, write_address_claims, write_disk_claims, write_volumes,
 };
 use twinrail_proto::grpc::internal::v1::AssignedClaims;
 use twinrail_proto::grpc::v1::ApplicationState;
-use twinrail_raft_store::state::{Operation, State, Vocabulary};
+use twinrail_raft_store::state::{LunRefusal, Operation, State, Vocabulary};
 
 use super::held::REGISTER_TIMEOUT;
+use super::lun_rules::seen_luns;
 use crate::calls::cluster::Cluster;
 use crate::core::Core;
 
@@ -24,14 +26,13 @@ const FOLLOWER_PAUSE: Duration = Duration::from_millis(200);
 const RETRY: Duration = Duration::from_secs(1);
 
 /// Claims that an agent has reported, and that differ from the committed ones.
-struct Request {
-    profile: Name,
-    revision: Revision,
+#[derive(Default)]
+pub(super) struct Request {
     /// What can be committed now. `None`: only refused disks differ.
-    claims: Option<Claims>,
-    volumes: Vec<Volume>,
-    /// The refused disks, each with a description of its writer.
+    operation: Option<Operation>,
+    /// The refused disks of mounts, each with a description of its writer.
     writers: BTreeMap<String, String>,
+    pub refused_luns: Vec<FoundLun>,
 }
 
 /// Acts on each device report of an agent. The server is that of the session, so it claims only for its own profiles.
@@ -44,27 +45,28 @@ pub(super) async fn follow_claims(cluster: &Cluster, server: &Name, reported: &N
             if !core.leads() {
                 sleep(FOLLOWER_PAUSE).await;
             }
-            for Request { profile, revision, claims, volumes, .. } in requests(core, server) {
-                let Some(claims) = claims else { continue };
-                let operation = Operation::Claim { profile, claims, if_match: revision, volumes };
+            for operation in requests(core, server).into_iter().filter_map(|request| request.operation) {
                 let deadline = Instant::now() + REGISTER_TIMEOUT;
                 if let Ok(applied) = cluster.apply(operation, format!("server {server}"), deadline).await {
                     core.applied(applied.revision).await;
                 }
             }
             _ = timeout(RETRY, reported.notified()).await;
+            // A refusal that has ended must leave the assignment.
+            core.agents.notify(Some(&[server.clone()].into()));
         }
     }
 }
 
 /// The claims in a profile's assignment.
-pub(super) fn assigned(core: &Core, state: &State, profile: &Profile) -> Option<AssignedClaims> {
+pub(super) fn assigned(state: &State, profile: &Profile, request: &Request) -> Option<AssignedClaims> {
     let claims = &profile.binding.as_ref().filter(|_| state.level() >= Vocabulary::RELEASE_0_4)?.claims;
     Some(AssignedClaims {
         disks: Some(write_disk_claims(&claims.disks)),
         addresses: Some(write_address_claims(&claims.addresses)),
-        volumes: (state.level() >= Vocabulary::RELEASE_0_5).then(|| write_volumes(&profile.volumes)),
-        writers: request(core, state, profile).map(|request| request.writers).unwrap_or_default(),
+        volumes: (state.level() >= Vocabulary::RELEASE_0_5)
+            .then(|| write_volumes(&state.expected_mount_volumes(profile))),
+        writers: request.writers.clone(),
     })
 }
 
@@ -73,14 +75,12 @@ fn requests(core: &Core, server: &Name) -> Vec<Request> {
     state.profiles_on(server).filter_map(|profile| request(core, &state, profile)).collect()
 }
 
-/// Only a report on the profile's current revision counts, so that an old report cannot drop a claim that is in use.
-fn request(core: &Core, state: &State, profile: &Profile) -> Option<Request> {
+pub(super) fn request(core: &Core, state: &State, profile: &Profile) -> Option<Request> {
     let binding = profile.binding.as_ref().filter(|binding| binding.phase == BindingPhase::Active)?;
-    let revision = state.profiles().get(&profile.name)?.modified;
-    let report = core.agents.application(&binding.server, profile.name_there())?;
-    if report.revision != revision.0 || state.level() < Vocabulary::RELEASE_0_4 {
-        return None;
-    }
+    let revision = state.profiles().get(&profile.name).filter(|_| state.level() >= Vocabulary::RELEASE_0_4)?.modified;
+    // Only a report on the profile's current revision counts, so that an old report cannot drop a claim that is in use.
+    let report = core.agents.application(&binding.server, profile.name_there());
+    let report = report.filter(|report| report.revision == revision.0).unwrap_or_default();
     let committed = &binding.claims;
     let is_running = report.status.is_some_and(|status| status.state() == ApplicationState::Running);
     let mut claims = Claims {
@@ -90,11 +90,14 @@ fn request(core: &Core, state: &State, profile: &Profile) -> Option<Request> {
     };
     let mut volumes = report.new_volumes.as_ref().map(read_volumes).unwrap_or_default();
     volumes.retain(|volume| lacks_volume(profile, volume.source));
-    if claims == *committed && volumes.is_empty() {
-        return None;
-    }
+    let seen = if state.level() >= Vocabulary::RELEASE_0_6 { seen_luns(core, profile) } else { SeenLuns::new() };
+    let Decision { claims: mut luns, refused } = writers::decide(state, profile, &seen, &claims.disks);
     let describe_writer = |disk: &String| {
-        let writer = state.writer_of(disk)?;
+        let of_lun = refused.iter().find_map(|(found, refusal)| match refusal {
+            LunRefusal::Writer(writer) if writers::is_on(disk, &found.volume) => Some(*writer),
+            _ => None,
+        });
+        let writer = state.writer_of(disk).or(of_lun)?;
         Some((disk.clone(), format!("profile {} on server {}", writer.name, writer.binding.as_ref()?.server)))
     };
     let writers: BTreeMap<_, _> = claims.disks.difference(&committed.disks).filter_map(describe_writer).collect();
@@ -102,9 +105,21 @@ fn request(core: &Core, state: &State, profile: &Profile) -> Option<Request> {
         // New disks are granted together, so that two profiles cannot each hold a disk that the other waits for.
         claims.disks.retain(|disk| committed.disks.contains(disk));
         volumes.clear();
+        luns = writers::decide(state, profile, &seen, &claims.disks).claims;
     }
-    let claims = (claims != *committed || !volumes.is_empty()).then_some(claims);
-    Some(Request { profile: profile.name.clone(), revision, claims, volumes, writers })
+    let has_changed = claims != *committed || !volumes.is_empty() || !luns.is_empty();
+    let operation = has_changed.then(|| Operation::Claim {
+        profile: profile.name.clone(),
+        claims,
+        if_match: revision,
+        volumes,
+        luns,
+    });
+    // A director without a quorum may not know that the other writer has left.
+    let is_current = refused.is_empty() || core.control.read(|control| control.has_told_lease());
+    let refused_luns = refused.into_iter().filter(|_| is_current).map(|(found, _)| found).collect();
+    let request = Request { operation, writers, refused_luns };
+    (has_changed || !request.writers.is_empty() || !request.refused_luns.is_empty()).then_some(request)
 }
 
 fn lacks_volume(profile: &Profile, source: MountSource) -> bool {

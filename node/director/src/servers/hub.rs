@@ -266,13 +266,14 @@ impl AgentHub {
         self.agents.lock().get(server)?.vhbas.get(&adapter).cloned()
     }
 
-    /// The vHBAs that report a LUN with the same designator and size, each with its server.
-    pub fn vhbas_with(&self, lun: &Lun) -> Vec<(Name, AdapterId)> {
-        let is_same = |other: &Lun| other.identity == lun.identity && other.octets == lun.octets;
+    /// The LUNs with the same designator and size, each with its server and vHBA.
+    pub fn vhbas_with(&self, lun: &Lun) -> Vec<(Name, AdapterId, Lun)> {
+        let is_same = |other: &&Lun| other.identity == lun.identity && other.octets == lun.octets;
         let mut found = Vec::new();
         for (server, agent) in self.agents.lock().iter() {
-            let vhbas = agent.vhbas.iter().filter(|(_, report)| report.luns.iter().any(is_same));
-            found.extend(vhbas.map(|(&adapter, _)| (server.clone(), adapter)));
+            for (&adapter, report) in &agent.vhbas {
+                found.extend(report.luns.iter().find(is_same).map(|other| (server.clone(), adapter, other.clone())));
+            }
         }
         found
     }

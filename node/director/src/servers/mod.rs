@@ -8,6 +8,7 @@
 //!   held         identities that servers hold and a restored cluster does not know
 //!   reported     profiles that servers run and a restored cluster has elsewhere
 //!   condition    each server's state, paths and problems
+//!   lun_rules    the LUNs that servers report, and may write
 //!   shared_disks the disks that vHBAs of several profiles have
 //!   recovery     the status of applications, and the moves of those that have failed
 //!   dependencies whether the profiles that others start after are running
@@ -26,6 +27,7 @@ mod disk_claims;
 pub mod held;
 pub mod hub;
 mod live_moves;
+pub mod lun_rules;
 pub mod recovery;
 mod renewal;
 mod reported;

@@ -158,6 +158,7 @@ const vhbaSettings: Field[] = [
   qos,
   text("lun_mask", "LUNs", { notation: integers, placeholder: "All", advanced, Picker: LunsPicker }),
   text("boot_lun", "Boot LUN", { notation: integer, advanced, Picker: LunPicker }),
+  text("shared_luns", "Shared LUNs", { notation: integers, placeholder: "None", advanced, Picker: LunsPicker }),
 ];
 
 export const vnic: Field[] = [

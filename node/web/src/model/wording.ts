@@ -20,6 +20,7 @@ const FIELDS = new Map(
     allowed_macs: "additional source MACs",
     lun_mask: "LUNs",
     boot_lun: "boot LUN",
+    shared_luns: "shared LUNs",
     block_length: "block size",
     octets: "size",
   }),

@@ -20,6 +20,9 @@ pub struct LunChoice {
     /// Empty: all that the SAN shows.
     pub mask: BTreeSet<LunNumber>,
     pub boot: Option<LunNumber>,
+    /// The LUNs that other profiles may write too.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub shared: BTreeSet<LunNumber>,
 }
 
 impl LunNumber {
@@ -36,9 +39,14 @@ impl LunNumber {
 }
 
 impl LunChoice {
+    pub fn is_hidden(&self, lun: u32) -> bool {
+        !self.mask.is_empty() && LunNumber::new(lun).is_ok_and(|lun| !self.mask.contains(&lun))
+    }
+
     pub fn check(&self) -> Result<(), SanError> {
         match self.boot {
             _ if self.mask.len() > MAX_LUNS => Err(SanError::ManyLuns(self.mask.len())),
+            _ if self.shared.len() > MAX_LUNS => Err(SanError::ManyLuns(self.shared.len())),
             Some(boot) if !self.mask.is_empty() && !self.mask.contains(&boot) => Err(SanError::BootHidden(boot)),
             _ => Ok(()),
         }
@@ -65,7 +73,11 @@ mod tests {
     #[test]
     fn a_boot_lun_is_shown() {
         let lun = |number| LunNumber::new(number).unwrap();
-        let choice = |mask: &[u32], boot| LunChoice { mask: mask.iter().map(|&it| lun(it)).collect(), boot };
+        let choice = |mask: &[u32], boot| LunChoice {
+            mask: mask.iter().map(|&it| lun(it)).collect(),
+            boot,
+            ..LunChoice::default()
+        };
         assert_eq!(choice(&[], Some(lun(7))).check(), Ok(()));
         assert_eq!(choice(&[1, 7], Some(lun(7))).check(), Ok(()));
         assert_eq!(choice(&[1], Some(lun(7))).check(), Err(SanError::BootHidden(lun(7))));

@@ -47,6 +47,17 @@ pub enum SanKind {
     Unreached { login: IscsiLogin, files: SanFiles },
 }
 
+impl SanKind {
+    /// The iSCSI targets or the directory behind the SAN. A LUN's local name means nothing outside them.
+    pub fn targets(&self) -> BTreeSet<&str> {
+        match self {
+            Self::Iscsi { ports, .. } => ports.values().map(|port| port.target.as_str()).collect(),
+            Self::Files { folder, .. } => folder.to_str().into_iter().collect(),
+            Self::Fc { .. } | Self::Unreached { .. } => BTreeSet::new(),
+        }
+    }
+}
+
 /// How directors log in to an array.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct IscsiLogin {

@@ -2,14 +2,14 @@ use std::fmt::Display;
 use std::str::FromStr;
 
 use crate::domain::{
-    AdapterKind, AllowedMacs, Home, MacSource, Mtu, Name, ResourceKind, Revision, Vhba, VlanId, VlanMode, Vnic,
-    VnicSettings, VnicTemplate, WwnSource,
+    AdapterKind, AllowedMacs, Home, LunChoice, MacSource, Mtu, Name, ResourceKind, Revision, Vhba, VlanId, VlanMode,
+    Vnic, VnicSettings, VnicTemplate, WwnSource,
 };
 use crate::grpc::v1;
 
 use super::{
     Path, Problems, adapter_name, etag, parse_optional_reference, parse_reference, read_restrictions, reference,
-    resource_name, write_luns, write_restrictions,
+    resource_name, write_lun_numbers, write_restrictions,
 };
 
 /// `modified` is the revision that changed the profile last.
@@ -69,13 +69,14 @@ pub fn vnic_like(template: v1::VnicTemplate, mac_source: Option<v1::vnic::MacSou
 
 /// A vHBA with the settings of a template's one.
 pub fn vhba_like(template: v1::VhbaTemplate, wwn_source: Option<v1::vhba::WwnSource>) -> v1::Vhba {
-    let v1::VhbaTemplate { san, qos_policy, lun_mask, boot_lun, wwn_pool: _ } = template;
+    let v1::VhbaTemplate { san, qos_policy, lun_mask, boot_lun, shared_luns, wwn_pool: _ } = template;
     v1::Vhba {
         wwn_source,
         san,
         qos_policy,
         lun_mask,
         boot_lun,
+        shared_luns,
         name: String::new(),
         adapter_id: 0,
         wwpn: String::new(),
@@ -205,7 +206,7 @@ pub fn read_vnic(mut message: v1::Vnic, at: &Path<'_>, problems: &mut Problems) 
 /// `modified` is the revision that changed the profile last. What home and agent say of it is left open.
 pub fn write_vhba(profile: &Name, vhba: &Vhba, modified: Revision) -> v1::Vhba {
     let Vhba { name, id, wwpn, wwnn, wwn_source, san, qos, luns, home } = vhba;
-    let (lun_mask, boot_lun) = write_luns(luns);
+    let LunChoice { mask, boot, shared } = luns;
     let wwn_source = match wwn_source {
         WwnSource::Pool(pool) => v1::vhba::WwnSource::WwnPool(resource_name(ResourceKind::Pool, pool)),
         WwnSource::Fixed { wwpn, wwnn } => {
@@ -222,8 +223,9 @@ pub fn write_vhba(profile: &Name, vhba: &Vhba, modified: Revision) -> v1::Vhba {
         qos_policy: reference(ResourceKind::QosPolicy, qos.as_ref()),
         home: Some(write_home(home)),
         etag: etag(modified),
-        lun_mask,
-        boot_lun,
+        lun_mask: write_lun_numbers(mask),
+        boot_lun: boot.map(|lun| lun.get().into()),
+        shared_luns: write_lun_numbers(shared),
         ..Default::default()
     }
 }

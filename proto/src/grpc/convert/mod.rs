@@ -36,7 +36,10 @@ pub use adapter::{
     write_vnic, write_vnic_template,
 };
 pub use application::{ApplicationFields, read_application, write_application, write_move_problem, write_profile_move};
-pub use claims::{read_address_claims, read_volumes, write_address_claims, write_disk_claims, write_volumes};
+pub use claims::{
+    read_address_claims, read_lun_rules, read_volumes, write_address_claims, write_disk_claims, write_lun_rules,
+    write_volumes,
+};
 pub use description::read_description;
 pub use director::{read_director, write_admin_state, write_director, write_director_role};
 pub use failover::write_failover;
@@ -52,7 +55,7 @@ pub use quality::{read_grade, read_path_grades, write_grade, write_path_quality}
 pub use restrictions::{
     read_access_list, read_lan_limits, read_restrictions, write_access_list, write_lan_limits, write_restrictions,
 };
-pub use san::{read_luns, read_san, write_luns, write_san};
+pub use san::{read_luns, read_san, write_lun_numbers, write_san};
 pub use server::{read_rail_addresses, read_server, write_rail, write_rail_addresses, write_server};
 pub use stamp::{Stamp, duration, etag, parse_etag, timestamp};
 pub use template::{read_map, read_template, write_template};

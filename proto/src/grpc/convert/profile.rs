@@ -17,6 +17,7 @@ pub fn write_profile(profile: &Profile, stamp: Stamp) -> v1::Profile {
         last_move,
         service_state: _,
         volumes: _,
+        lun_records: _,
         description,
     } = profile;
     let ApplicationFields {

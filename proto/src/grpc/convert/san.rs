@@ -172,22 +172,29 @@ fn read_masks(messages: Vec<v1::LunMask>, at: &Path<'_>, problems: &mut Problems
 }
 
 /// Mask and boot LUN.
-pub fn write_luns(luns: &LunChoice) -> (Vec<u32>, Option<u32>) {
-    let LunChoice { mask, boot } = luns;
-    (mask.iter().map(|it| it.get().into()).collect(), boot.map(|it| it.get().into()))
+pub fn write_lun_numbers(luns: &BTreeSet<LunNumber>) -> Vec<u32> {
+    luns.iter().map(|lun| lun.get().into()).collect()
+}
+
+fn read_lun_numbers(luns: &[u32], field: &Path<'_>, problems: &mut Problems) -> Option<BTreeSet<LunNumber>> {
+    // One more than allowed shows that there are too many; the rest is not worth reading.
+    let luns = luns.iter().enumerate().take(MAX_LUNS + 1);
+    luns.map(|(i, &lun)| problems.check(&field.index(i), LunNumber::new(lun))).collect()
 }
 
 /// `at`: the vHBA.
-pub fn read_luns(mask: &[u32], boot: Option<u32>, at: &Path<'_>, problems: &mut Problems) -> Option<LunChoice> {
-    let mut numbers = BTreeSet::new();
-    let field = at.field("lun_mask");
-    // One more than allowed shows that there are too many; the rest is not worth reading.
-    for (i, &lun) in mask.iter().enumerate().take(MAX_LUNS + 1) {
-        numbers.insert(problems.check(&field.index(i), LunNumber::new(lun))?);
-    }
+pub fn read_luns(
+    mask: &[u32],
+    boot: Option<u32>,
+    shared: &[u32],
+    at: &Path<'_>,
+    problems: &mut Problems,
+) -> Option<LunChoice> {
+    let mask = read_lun_numbers(mask, &at.field("lun_mask"), problems)?;
+    let shared = read_lun_numbers(shared, &at.field("shared_luns"), problems)?;
     let field = at.field("boot_lun");
     let boot = boot.map(|lun| problems.check(&field, LunNumber::new(lun)));
-    let choice = LunChoice { mask: numbers, boot: boot.map_or(Some(None), |it| it.map(Some))? };
+    let choice = LunChoice { mask, boot: boot.map_or(Some(None), |it| it.map(Some))?, shared };
     problems.check(&field, choice.check())?;
     Some(choice)
 }

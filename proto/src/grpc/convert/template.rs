@@ -1,12 +1,12 @@
 use std::collections::BTreeMap;
 
-use crate::domain::{Name, ResourceKind, Template, TemplateMode, VhbaTemplate};
+use crate::domain::{LunChoice, Name, ResourceKind, Template, TemplateMode, VhbaTemplate};
 use crate::grpc::v1;
 
 use super::{
     ApplicationFields, Path, Problems, Stamp, etag, parse_name, parse_optional_reference, parse_reference,
     read_application, read_description, read_luns, read_vnic_template, reference, resource_name, timestamp,
-    write_application, write_luns, write_vnic_template,
+    write_application, write_lun_numbers, write_vnic_template,
 };
 
 pub fn write_template(template: &Template, stamp: Stamp) -> v1::Template {
@@ -145,19 +145,20 @@ pub fn read_map<M, T>(
 
 fn write_vhba(vhba: &VhbaTemplate) -> v1::VhbaTemplate {
     let VhbaTemplate { san, qos, wwn_pool, luns } = vhba;
-    let (lun_mask, boot_lun) = write_luns(luns);
+    let LunChoice { mask, boot, shared } = luns;
     v1::VhbaTemplate {
         san: resource_name(ResourceKind::San, san),
         qos_policy: reference(ResourceKind::QosPolicy, qos.as_ref()),
         wwn_pool: resource_name(ResourceKind::Pool, wwn_pool),
-        lun_mask,
-        boot_lun,
+        lun_mask: write_lun_numbers(mask),
+        boot_lun: boot.map(|lun| lun.get().into()),
+        shared_luns: write_lun_numbers(shared),
     }
 }
 
 fn read_vhba(message: v1::VhbaTemplate, at: &Path<'_>, problems: &mut Problems) -> Option<VhbaTemplate> {
-    let v1::VhbaTemplate { san, qos_policy, wwn_pool, lun_mask, boot_lun } = message;
-    let luns = read_luns(&lun_mask, boot_lun, at, problems);
+    let v1::VhbaTemplate { san, qos_policy, wwn_pool, lun_mask, boot_lun, shared_luns } = message;
+    let luns = read_luns(&lun_mask, boot_lun, &shared_luns, at, problems);
     let san = parse_reference(ResourceKind::San, &san, &at.field("san"), problems);
     let qos = parse_optional_reference(ResourceKind::QosPolicy, &qos_policy, &at.field("qos_policy"), problems);
     let wwn_pool = parse_reference(ResourceKind::Pool, &wwn_pool, &at.field("wwn_pool"), problems);

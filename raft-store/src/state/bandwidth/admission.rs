@@ -25,7 +25,9 @@ impl Operation {
             Self::CompleteRelease { .. }
             | Self::ControlService { .. }
             | Self::AcceptVolume { .. }
+            | Self::AcceptLunVolume { .. }
             | Self::Claim { .. }
+            | Self::Finalize { .. }
             | Self::KeepBinding { .. }
             | Self::RecordLinkSpeeds(_)
             | Self::Rename { .. } => false,

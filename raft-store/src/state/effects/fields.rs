@@ -2,7 +2,7 @@
 //!
 //! The audit trail stores the names of changed fields, so renaming a field needs a new rules level.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use twinrail_proto::domain::{
     AccessList, AdminState, Application, Binding, BindingPhase, Description, Director, DirectorRole, Epoch,
@@ -294,10 +294,12 @@ impl Described for VhbaTemplate {
     }
 }
 
-fn luns(LunChoice { mask, boot }: &LunChoice) -> Vec<Field> {
-    let numbers: Vec<String> = mask.iter().map(LunNumber::to_string).collect();
-    let mask = (!mask.is_empty()).then(|| field("lun_mask", numbers.join(",")));
-    mask.into_iter().chain(optional("boot_lun", boot)).collect()
+fn luns(LunChoice { mask, boot, shared }: &LunChoice) -> Vec<Field> {
+    let list = |name, luns: &BTreeSet<LunNumber>| {
+        let numbers: Vec<String> = luns.iter().map(LunNumber::to_string).collect();
+        (!luns.is_empty()).then(|| field(name, numbers.join(",")))
+    };
+    list("lun_mask", mask).into_iter().chain(optional("boot_lun", boot)).chain(list("shared_luns", shared)).collect()
 }
 
 impl Described for Profile {
@@ -310,6 +312,11 @@ impl Described for Profile {
             let name =
                 self.volumes.iter().find(|volume| volume.source == source).and_then(|volume| volume.name.clone());
             fields.extend(name.map(|name| (format!("volume[{mount}]").into(), name)));
+        }
+        for record in &self.lun_records {
+            let Some((vhba, volume)) = self.vhba_with_id(record.adapter).zip(record.volume.as_ref()) else { continue };
+            let shared = if record.is_shared { ", shared" } else { "" };
+            fields.push((format!("volume[{} LUN {}]", vhba.name, record.lun).into(), format!("{volume}{shared}")));
         }
         fields.extend(optional("start_requested_at_revision", &self.service_state.started_at));
         fields.extend(note(&self.description));

@@ -13,6 +13,7 @@ mod dependencies;
 mod directors;
 mod displacements;
 mod homes;
+mod luns;
 mod move_records;
 mod moves;
 mod networks;
@@ -56,7 +57,11 @@ pub(super) fn run<'a>(draft: &mut Draft<'a>, command: &'a Command) -> Result<(),
     if command.rules >= rules::REPLACED_MACHINES {
         replaced_machines::settle(draft)?;
     }
+    if command.rules >= rules::VOLUMES_OF_LUNS {
+        volumes::follow_mounts(draft)?;
+    }
     volumes::forget_unused(draft)?;
+    luns::settle(draft)?;
     addresses::settle(draft)?;
     delegation::check_edited(draft)?;
     vms::check_edited(draft)?;
@@ -105,7 +110,8 @@ fn run_on_machines(draft: &mut Draft<'_>, operation: &Operation) -> Result<(), R
         CreateApiToken { user, name, token } => users::create_token(draft, user, name, *token),
         DeleteApiToken { user, name } => users::delete_token(draft, user, name),
         SetUserKey { user, key } => users::set_key(draft, user, *key),
-        Finalize { .. } | NoteToken { .. } | NoteRefusal { .. } => Ok(()),
+        Finalize { level: _, luns } => luns::adopt(draft, luns),
+        NoteToken { .. } | NoteRefusal { .. } => Ok(()),
         // `State::commit` applies these operations, because problems and tasks are not resources.
         RecordProblems(_) | AcknowledgeProblem { .. } => Ok(()),
         ChangeTask(change) => draft.base.check_task_change(change),
@@ -167,11 +173,13 @@ fn run_on_profiles(draft: &mut Draft<'_>, operation: &Operation) -> Result<(), R
         CancelRelease { profile, if_match } => bindings::cancel(draft, profile, *if_match),
         AdvanceMove { profile, step, if_match } => moves::advance(draft, profile, step, *if_match),
         ControlService { profile, action, if_match } => recovery::control(draft, profile, *action, *if_match),
-        Claim { profile, claims, if_match, volumes } => {
+        Claim { profile, claims, if_match, volumes, luns } => {
             claims::replace(draft, profile, claims, *if_match)?;
+            luns::change(draft, profile, luns)?;
             volumes::record(draft, profile, volumes)
         }
         AcceptVolume { profile, mount, if_match } => volumes::accept(draft, profile, mount, *if_match),
+        AcceptLunVolume { profile, vhba, lun, if_match } => volumes::accept_lun(draft, profile, vhba, *lun, *if_match),
         KeepBinding { profile, server, since, renamed } => bindings::keep(draft, profile, server, *since, renamed),
         // `State::commit` applies this operation, because the set of awaited servers is not a resource.
         StopAwaiting { .. } => Ok(()),

@@ -31,6 +31,7 @@ pub(super) fn create(draft: &mut Draft<'_>, name: &Name, spec: &ProfileSpec) -> 
         last_move: None,
         service_state: Default::default(),
         volumes: Vec::new(),
+        lun_records: Vec::new(),
         description: spec.description.clone(),
     })?;
     for (adapter, vnic) in template.iter().flat_map(|template| &template.vnics) {

@@ -23,7 +23,7 @@ impl Operation {
             TakeBack { operation, macs, wwns } => {
                 highest([Vocabulary::TAKES_BACK, operation.vocabulary(), macs.level(), wwns.level()])
             }
-            Finalize { level } => Vocabulary(*level),
+            Finalize { level, luns } => Vocabulary(*level).max(luns.level()),
             CorrectTime => Vocabulary::TAKES_BACK,
             Outrun { revision: _, epoch: _ } => Vocabulary::BRANCHES,
             Rest { macs, wwns } => highest([Vocabulary::QUARANTINE_REPORTED, macs.level(), wwns.level()]),
@@ -99,7 +99,10 @@ impl Operation {
             CancelRelease { profile: _, if_match: _ } | StopAwaiting { server: _ } => Vocabulary::RELEASE_0_3,
             AdvanceMove { profile: _, step, if_match: _ } => step.level(),
             ControlService { profile: _, action, if_match: _ } => action.level(),
-            Claim { profile: _, claims, if_match: _, volumes } => claims.level().max(volumes.level()),
+            Claim { profile: _, claims, if_match: _, volumes, luns } => {
+                highest([claims.level(), volumes.level(), luns.level()])
+            }
+            AcceptLunVolume { profile: _, vhba: _, lun: _, if_match: _ } => Vocabulary::RELEASE_0_6,
             AcceptVolume { profile: _, mount: _, if_match: _ } => Vocabulary::RELEASE_0_5,
             KeepBinding { profile: _, server: _, since: _, renamed } => renamed.level(),
 

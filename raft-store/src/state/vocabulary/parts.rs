@@ -210,7 +210,7 @@ levels! {
         Self::Pool(_) => RELEASE_0_1,
         Self::Fixed { wwpn, wwnn } => wwpn.level().max(wwnn.level()),
     }
-    LunChoice { Self { mask: _, boot: _ } => RELEASE_0_1 }
+    LunChoice { Self { mask: _, boot: _, shared } => Vocabulary::RELEASE_0_6.when(!shared.is_empty()) }
 }
 
 // Applications and their moves.
@@ -253,7 +253,13 @@ levels! {
     Prepared { Self { server: _, since: _ } => RELEASE_0_3 }
     Renamed { Self { profile: _, adapters: _ } => RELEASE_0_3 }
     Claims { Self { disks: _, addresses: _, uid: _ } => RELEASE_0_4 }
-    Volume { Self { source: MountSource { adapter: _, lun: _, partition: _ }, name: _ } => Vocabulary::RELEASE_0_5 }
+    Volume {
+        Self { source: MountSource { adapter: _, lun: _, partition: _ }, name: _, target } => {
+            Vocabulary::RELEASE_0_5.max(Vocabulary::RELEASE_0_6.when(target.is_some()))
+        }
+    }
+    FoundLun { Self { adapter: _, lun: _, volume: _, is_shared: _ } => Vocabulary::RELEASE_0_6 }
+    LunClaims { Self { claimed, released } => claimed.level().max(Vocabulary::RELEASE_0_6.when(!released.is_empty())) }
     ProfileMove {
         Self { from: _, to: _, state, server_lost: _, live: _, began: _, steps, problem, failure } => {
             highest([state.level(), steps.level(), problem.level(), RELEASE_0_4.when(failure.is_some())])

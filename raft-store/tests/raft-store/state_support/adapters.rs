@@ -1,8 +1,8 @@
 //! Adapters, their specs and their homes.
 
 use twinrail_proto::domain::{
-    AdapterId, AllowedMacs, Epoch, FailoverCause, FailoverReceipt, HomeMove, LunChoice, MacSource, Mtu, Name,
-    ReceiptMove, VhbaTemplate, VlanId, VlanMode, VnicSettings, VnicTemplate, WwnSource,
+    AdapterId, AllowedMacs, Epoch, FailoverCause, FailoverReceipt, HomeMove, LunChoice, LunNumber, MacSource, Mtu,
+    Name, ReceiptMove, VhbaTemplate, VlanId, VlanMode, VnicSettings, VnicTemplate, WwnSource,
 };
 use twinrail_raft_store::state::{State, VhbaSpec, VnicSpec};
 
@@ -52,8 +52,17 @@ pub fn vhba(text: &str) -> VhbaSpec {
         Some((wwpn, wwnn)) => WwnSource::Fixed { wwpn: parse(wwpn), wwnn: parse(wwnn) },
         None => WwnSource::Pool(name(source)),
     };
-    let qos = parts.next().and_then(|part| part.strip_prefix("qos=")).map(name);
-    VhbaSpec { san, qos, wwn, luns: LunChoice::default() }
+    let mut spec = VhbaSpec { san, qos: None, wwn, luns: LunChoice::default() };
+    let luns = |list: &str| list.split('+').map(|lun| LunNumber::new(parse(lun)).unwrap()).collect();
+    for (key, value) in parts.map(|part| part.split_once('=').expect("key=value")) {
+        match key {
+            "qos" => spec.qos = Some(name(value)),
+            "luns" => spec.luns.mask = luns(value),
+            "shared" => spec.luns.shared = luns(value),
+            _ => panic!("{key} of a vHBA"),
+        }
+    }
+    spec
 }
 
 pub fn vnic_template(text: &str) -> VnicTemplate {

@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 use twinrail_proto::domain::{
-    AdapterId, AdapterKind, AdminState, Claims, Director, DirectorId, DirectorRole, Epoch, FailoverCause, HomeMove,
-    Lan, Name, PendingRelease, Pool, PoolRanges, QosPolicy, RailAddresses, ResourceKey, ResourceKind, Revision,
-    SanPort, SanSpec, Server, Template, TemplateMode, Timing, UnixMillis, Volume,
+    AdapterId, AdapterKind, AdminState, Claims, Director, DirectorId, DirectorRole, Epoch, FailoverCause, FoundLun,
+    HomeMove, Lan, LunClaims, LunNumber, Name, PendingRelease, Pool, PoolRanges, QosPolicy, RailAddresses, ResourceKey,
+    ResourceKind, Revision, SanPort, SanSpec, Server, Template, TemplateMode, Timing, UnixMillis, Volume,
 };
 use twinrail_raft_store::state::{CaChange, Former, Operation, ProfileSpec, State, TaskChange};
 
@@ -177,13 +177,29 @@ fn parse_profiles(verb: &str, words: &mut Line<'_>, state: &State, if_match: Opt
             let if_match = if_match.unwrap_or(state.profiles()[&profile].modified);
             let disks = std::iter::from_fn(|| words.option("disk")).collect();
             let sources = state.profiles()[&profile].value.mount_sources();
-            let volumes = words.option("volume").map(|name| Volume { source: sources[0].1, name: Some(name) });
+            let volumes =
+                words.option("volume").map(|name| Volume { source: sources[0].1, name: Some(name), target: None });
             Operation::Claim {
                 profile,
                 claims: Claims { disks, ..Claims::default() },
                 if_match,
                 volumes: Vec::from_iter(volumes),
+                luns: LunClaims::default(),
             }
+        }
+        "write" => {
+            let (profile, vhba) = words.adapter();
+            let found = &state.profiles()[&profile];
+            let is_shared = words.flag("key");
+            let lun = parse(words.next());
+            let lun =
+                FoundLun { adapter: found.value.vhbas[&vhba].id, lun, volume: words.next().to_owned(), is_shared };
+            let luns = LunClaims { claimed: vec![lun], released: Vec::new() };
+            Operation::Claim { profile, claims: Claims::default(), if_match: found.modified, volumes: Vec::new(), luns }
+        }
+        "accept-lun" => {
+            let (profile, vhba) = words.adapter();
+            Operation::AcceptLunVolume { profile, vhba, lun: LunNumber::new(parse(words.next())).unwrap(), if_match }
         }
         "accept-volume" => Operation::AcceptVolume { profile: words.name(), mount: words.name(), if_match },
         "cancel" => Operation::CancelRelease { profile: words.name(), if_match },

@@ -11,7 +11,13 @@ pub struct Timeouts {
 
 impl Timeouts {
     /// As long as Linux gives a SCSI disk's command by default, twice: a takeover is over long before. An array that restarts takes longer.
-    pub const DEFAULT: Self = Self { director: 60_000_000_000, array: 180_000_000_000 };
+    pub const BRIEF: Self = Self::from_seconds(60, 180);
+    /// Ten years stand for no limit, and overflow no deadline.
+    pub const NONE: Self = Self::from_seconds(10 * 365 * 86_400, 10 * 365 * 86_400);
+
+    pub const fn from_seconds(director: u64, array: u64) -> Self {
+        Self { director: director.saturating_mul(1_000_000_000), array: array.saturating_mul(1_000_000_000) }
+    }
 
     /// When that ends which is held since then. `fencing`: when a director last said that it carries the vHBA, and is not ready at the array.
     pub fn expiry(&self, since: Nanos, fencing: Option<Nanos>) -> Nanos {

@@ -3,7 +3,9 @@
 use std::collections::BTreeSet;
 
 use twinrail_datapath::Nanos;
+use twinrail_proto::domain::describe_volume;
 
+use super::rules::{rule_of, unexpected};
 use super::{Due, Engine, Owner, Sent, is_served};
 use crate::commands::Initiator;
 use crate::commands::initiator::Timeouts;
@@ -11,7 +13,7 @@ use crate::commands::target::LIST_AGAIN;
 use crate::disks::discovery::{Discovery, Question, Units};
 use crate::disks::disk::Disk;
 use crate::disks::limits;
-use crate::disks::status::Outage;
+use crate::disks::status::{DiskState, Outage};
 use crate::disks::unit::Unit;
 use crate::scsi::Response;
 
@@ -28,9 +30,9 @@ impl<T> Engine<T> {
         }
     }
 
-    pub fn set_kept(&mut self, kept: BTreeSet<u16>) {
-        if self.kept != kept {
-            self.kept = kept;
+    pub fn set_awaited(&mut self, awaited: BTreeSet<u16>) {
+        if self.awaited != awaited {
+            self.awaited = awaited;
             self.rescan();
         }
     }
@@ -99,7 +101,7 @@ impl<T> Engine<T> {
             && let Some(disk) = self.disks.get_mut(&lun)
         {
             // Other units may take long.
-            if disk.is(unit, self.array) {
+            if disk.is(unit, self.array) && unexpected(self.rules.as_ref(), lun, unit).is_none() {
                 self.changed |= !disk.confirmed;
                 disk.confirm(unit.clone(), self.array, self.session);
             } else {
@@ -130,12 +132,13 @@ impl<T> Engine<T> {
                 (Ok(unit), _) => self.found(lun, unit, now),
                 (Err(problem), Some(disk)) if disk.confirmed => disk.problem = problem,
                 (Err(problem), Some(disk)) => disk.suspend(Outage::Unidentified, problem, now),
-                (Err(problem), None) => _ = self.problems.insert(lun, problem),
+                (Err(problem), None) => _ = self.problems.insert(lun, DiskState::absent(problem, None)),
             }
         }
         let troubled = !self.problems.is_empty() || self.disks.values().any(|it| !it.problem.is_empty());
         // An array announces new LUNs only in a response, and without a disk no commands are sent.
-        let lacks_disk = self.disks.is_empty() || self.kept.union(&self.mask).any(|lun| !self.disks.contains_key(lun));
+        let lacks_disk =
+            self.disks.is_empty() || self.awaited.union(&self.mask).any(|lun| !self.disks.contains_key(lun));
         if (troubled || lacks_disk) && self.due == Due::Nothing {
             self.discover_later(now);
         }
@@ -148,20 +151,21 @@ impl<T> Engine<T> {
 
     fn found(&mut self, lun: u16, unit: Unit, now: Nanos) {
         let Self { array, session, .. } = *self;
-        let is_kept = self.is_kept(lun);
-        match self.disks.get_mut(&lun) {
-            Some(disk) if disk.is(&unit, array) => disk.confirm(unit, array, session),
-            Some(disk) if is_kept => {
-                let problem = format!("it is now the volume {}, and was {}", describe(&unit), describe(&disk.unit));
-                disk.suspend(Outage::OtherVolume, problem, now);
+        let expected = unexpected(self.rules.as_ref(), lun, &unit);
+        let changed = |before: String| format!("it is now the volume {}, and was {before}", describe(&unit));
+        match (self.disks.get_mut(&lun), expected) {
+            (Some(disk), None) if disk.is(&unit, array) => disk.confirm(unit, array, session),
+            (Some(disk), expected) if !disk.is_expendable => {
+                let before = expected.map_or_else(|| describe(&disk.unit), |name| describe_volume(&name));
+                disk.suspend(Outage::OtherVolume, changed(before), now);
             }
-            _ => self.insert(lun, unit.clone()).confirm(unit, array, session),
+            (_, None) => self.insert(lun, unit.clone()).confirm(unit, array, session),
+            (_, Some(expected)) => {
+                self.disks.remove(&lun);
+                let problem = changed(describe_volume(&expected));
+                self.problems.insert(lun, DiskState::absent(problem, Some(Outage::OtherVolume)));
+            }
         }
-    }
-
-    /// A disk that is only remembered has had no block device, so nothing is mounted on it.
-    fn is_kept(&self, lun: u16) -> bool {
-        self.kept.contains(&lun) && self.disks.get(&lun).is_some_and(|disk| disk.confirmed_in.is_some())
     }
 
     /// Masked LUNs are removed at once, and unlisted LUNs when their wait is over.
@@ -179,14 +183,14 @@ impl<T> Engine<T> {
         }
     }
 
-    /// An array that restarts may admit logins long before it presents its LUNs. A LUN that vanishes during a session
+    /// An expendable disk waits a while too. An array that restarts may admit logins long before it presents its LUNs. A LUN that vanishes during a session
     /// was probably unmapped, but some arrays omit one briefly.
     fn wait_for_absent(&self, lun: u16) -> Nanos {
         let disk = &self.disks[&lun];
-        if self.is_kept(lun) {
+        if !disk.is_expendable {
             Nanos::MAX
         } else if disk.confirmed_in.is_some_and(|session| session != self.session) && disk.array == self.array {
-            self.away.timeouts.longest().min(Timeouts::DEFAULT.array)
+            self.away.timeouts.longest().min(Timeouts::BRIEF.array)
         } else {
             LIST_AGAIN
         }
@@ -201,6 +205,7 @@ impl<T> Engine<T> {
         }
         self.disks.remove(&lun);
         let disk = self.disks.entry(lun).or_insert(Disk::new(self.generations, unit, self.patience));
+        disk.gate.set_rule(rule_of(self.rules.as_ref(), lun).as_ref());
         if self.scsi_disks {
             disk.passthrough.on_new_session();
         }

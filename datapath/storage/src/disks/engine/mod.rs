@@ -2,11 +2,13 @@
 
 mod failures;
 mod luns;
+mod rules;
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use twinrail_datapath::Nanos;
+use twinrail_proto::domain::LunRules;
 use twinrail_proto::rail::command::{CommandNumber, Notice, RefusalCause};
 
 use super::discovery::{Discovery, Question};
@@ -51,10 +53,11 @@ pub(super) struct Engine<T> {
     /// Since when the SAN's lists lack the LUNs of these disks.
     lacking: BTreeMap<u16, Nanos>,
     /// LUNs that the SAN shows and that are not served.
-    problems: BTreeMap<u16, String>,
+    problems: BTreeMap<u16, DiskState>,
     mask: BTreeSet<u16>,
-    /// See [`Vhba::set_kept`](super::Vhba::set_kept).
-    kept: BTreeSet<u16>,
+    /// See [`Vhba::set_awaited`](super::Vhba::set_awaited).
+    awaited: BTreeSet<u16>,
+    rules: Option<LunRules>,
     /// Only a SCSI disk can register a key, so the other disks have no reservation to check in a new session.
     scsi_disks: bool,
     patience: Patience,
@@ -103,7 +106,8 @@ impl<T> Engine<T> {
             lacking: BTreeMap::new(),
             problems: BTreeMap::new(),
             mask,
-            kept: BTreeSet::new(),
+            awaited: BTreeSet::new(),
+            rules: None,
             scsi_disks,
             patience: Patience { hold, ..Patience::default() },
             most_bytes_in_flight: u64::MAX,
@@ -224,6 +228,9 @@ impl<T> Engine<T> {
             self.counts.errors += expired;
             self.changed |= expired > 0 && self.failures.on_error(lun);
         }
+        for disk in self.disks.values_mut() {
+            self.changed |= disk.check_writes(now);
+        }
         self.begin_discovery(now);
         self.ask(initiator, now);
         let later: Vec<u16> = self.disks.range(self.first..).map(|it| *it.0).collect();
@@ -261,6 +268,10 @@ impl<T> Engine<T> {
     pub fn next_finished(&mut self, now: Nanos) -> Option<(T, Result<Bytes, Errno>)> {
         let away = self.away;
         let finished = self.disks.iter_mut().find_map(|(&lun, disk)| {
+            // The directors report a refusal with its cause, so it does not count as a failure of the LUN.
+            if let Some(token) = disk.refused.pop() {
+                return Some((token, Err(Errno::Permission)));
+            }
             disk.give_up(&away, now);
             let expired = |disk: &mut Disk<T>| disk.expired(&away, now).map(|token| (token, Err(Errno::Io)));
             let (token, result) = disk.translator.next_finished().or_else(|| expired(disk))?;
@@ -281,6 +292,7 @@ impl<T> Engine<T> {
                 it.expiry(away),
                 it.commands_expiry(away),
                 it.gives_up_at(away),
+                it.gate.next_deadline(),
                 it.translator.next_deadline(),
                 it.passthrough.next_deadline(away),
             ]
@@ -304,12 +316,8 @@ impl<T> Engine<T> {
     }
 
     pub fn disks(&self) -> BTreeMap<u16, DiskState> {
-        let problems = self.problems.iter().map(|(&lun, problem)| (lun, DiskState::absent(problem.clone())));
-        let disks = self.disks.iter().map(|(&lun, it)| {
-            let (unit, problem) = (Some(it.unit.clone()), it.problem.clone());
-            (lun, DiskState { generation: it.generation, unit, confirmed: it.confirmed, problem, outage: it.outage })
-        });
-        problems.chain(disks).collect()
+        let disks = self.disks.iter().map(|(&lun, disk)| (lun, disk.state()));
+        self.problems.clone().into_iter().chain(disks).collect()
     }
 
     pub fn path(&self) -> Path {
@@ -353,8 +361,12 @@ impl<T> Engine<T> {
             return true;
         };
         while disk.bytes_in_flight < self.most_bytes_in_flight
-            && let Some((tag, command)) =
-                disk.passthrough.next_command(disk.unit.facts.lun, self.closed_since.is_none(), now)
+            && let Some((tag, command)) = disk.passthrough.next_command(
+                disk.unit.facts.lun,
+                self.closed_since.is_none(),
+                disk.gate.is_open(),
+                now,
+            )
         {
             let (reads, writes) = (command.data_in_length.into(), command.data_out.len() as u64);
             match initiator.submit(command, now) {
@@ -438,7 +450,11 @@ impl<T> Engine<T> {
                     Owner::Passthrough { tag, .. } if is_returned => disk.passthrough.refused(tag),
                     Owner::Disk { tag, .. } if ran_out => disk.translator.lost(tag),
                     Owner::Disk { tag, .. } => disk.translator.completed(tag, response, now),
-                    Owner::Passthrough { tag, .. } => disk.passthrough.completed(tag, response, now),
+                    Owner::Passthrough { tag, .. } => {
+                        let had_key = disk.passthrough.reservation.has_key();
+                        disk.passthrough.completed(tag, response, now);
+                        self.changed |= had_key != disk.passthrough.reservation.has_key();
+                    }
                     Owner::Discovery { .. } => {}
                 }
                 if response.sense_code().is_some_and(may_mean_another_unit) {

@@ -9,7 +9,7 @@ use twinrail_storage::scsi::{Command, Lun, SenseCode};
 use super::pair::{Pair, write};
 use crate::support::{MS, SECOND};
 
-const IO_TIMEOUT: u64 = Timeouts::DEFAULT.director;
+const IO_TIMEOUT: u64 = Timeouts::BRIEF.director;
 
 #[test]
 fn what_nobody_takes_ends_after_the_time_for_io_and_not_before() {

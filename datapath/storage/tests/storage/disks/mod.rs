@@ -136,11 +136,18 @@ fn a_remembered_disk_is_served_at_once_and_waits_until_it_is_seen() {
         let writer = scope.spawn(|| former.io(&["write -P 9 0 4k"]));
         until("a request that waits", || (vhba.counts().held > 0).then_some(()));
         world.move_home(1, &vhba);
+        give_up_the_disk(&vhba);
         writer.join().expect("no panic")
     });
     assert!(!good, "{text}");
     assert_eq!(vhba.disks()[&0].generation, 2);
     world.serve(&vhba, 0).succeeds(&["read -P 0 0 4k"]);
+}
+
+/// Waits until LUN 0 has an outage.
+fn give_up_the_disk(vhba: &twinrail_storage::disks::Vhba) {
+    let disk = until("the outage", || vhba.disks().remove(&0).filter(|disk| disk.outage.is_some()));
+    vhba.set_expendable([(0, disk.generation)].into());
 }
 
 #[test]
@@ -159,6 +166,9 @@ fn what_was_begun_at_one_array_does_not_reach_the_disks_of_another() {
             world.san = Arc::new(san(world.folder.path(), &[]));
             world.san = Arc::new(san(world.folder.path(), luns));
             world.move_home(2, &vhba);
+            if luns[0].1 == "other" {
+                give_up_the_disk(&vhba);
+            }
             client.join().expect("no panic")
         })
     };

@@ -1,10 +1,12 @@
-//! An array restarts while a write waits, and its LUN is then missing or another volume.
+//! A write waits for its own volume, and for the claim on it.
 
+use std::collections::BTreeMap;
 use std::io::{Read, Write};
 use std::sync::mpsc;
 use std::time::Duration;
 
-use twinrail_storage::disks::{Completion, Outage, Vhba};
+use twinrail_proto::domain::LunRule;
+use twinrail_storage::disks::{Completion, Outage, Vhba, limits};
 use twinrail_storage::scsi::{Cdb, Command, Lun};
 
 use super::SIZE;
@@ -18,10 +20,11 @@ const BLOCK: [u8; 512] = [0x5a; 512];
 #[derive(Clone, Copy, Debug, PartialEq)]
 enum Change {
     Missing,
+    /// The LUN is another volume, and nothing needs the disk.
     Replaced,
-    /// The disk is kept, until the right volume returns.
+    /// The LUN is another volume, until the right one returns.
     Restored,
-    /// The disk is kept, until the other volume is accepted.
+    /// The LUN is another volume, and an operator accepts it.
     Accepted,
 }
 
@@ -43,6 +46,9 @@ fn a_lun_that_is_deleted_under_a_write_stays_reported_until_it_is_masked() {
     let served = world.serve(&vhba, 1);
     present(&world, None);
     vhba.rescan();
+    until("the outage", || vhba.disks()[&1].outage);
+    std::thread::sleep(Duration::from_millis(2_500));
+    vhba.set_expendable([(1, vhba.disks().get(&1).expect("the disk waits for its LUN").generation)].into());
     until("the removal of the disk", || (!vhba.disks().contains_key(&1)).then_some(()));
     assert!(!begin_write(&vhba, &served, false).recv_timeout(Duration::from_secs(20)).unwrap());
     until("the report", || vhba.path().failing_luns.contains(&1).then_some(()));
@@ -57,7 +63,7 @@ fn restart_under_a_write(number: u8, change: Change, is_scsi: bool) {
     present(&world, Some("own"));
     let vhba = world.vhba_at(1);
     let served = world.serve(&vhba, 1);
-    vhba.set_kept(matches!(change, Change::Restored | Change::Accepted).then_some(1).into_iter().collect());
+    set_rule(&vhba, LunRule { is_writer: true, ..LunRule::default() });
     world.directors.lose_home();
     until("the end of the session", || vhba.path().attached.is_none().then_some(()));
     let write = begin_write(&vhba, &served, is_scsi);
@@ -65,17 +71,15 @@ fn restart_under_a_write(number: u8, change: Change, is_scsi: bool) {
 
     present(&world, (change != Change::Missing).then_some("other"));
     world.move_home(2, &vhba);
-    if change != Change::Replaced {
-        assert!(write.recv_timeout(Duration::from_millis(2_500)).is_err(), "{change:?}: the write did not wait");
-        let outage = if change == Change::Missing { Outage::Missing } else { Outage::OtherVolume };
-        until("the outage", || vhba.disks()[&1].outage.filter(|found| *found == outage));
-        assert_eq!(vhba.counts().held, 1, "{change:?}");
-    }
+    assert!(write.recv_timeout(Duration::from_millis(2_500)).is_err(), "{change:?}: the write did not wait");
+    let outage = if change == Change::Missing { Outage::Missing } else { Outage::OtherVolume };
+    until("the outage", || vhba.disks()[&1].outage.filter(|found| *found == outage));
+    assert_eq!(vhba.counts().held, 1, "{change:?}");
     let returns = matches!(change, Change::Missing | Change::Restored);
-    if returns {
-        present(&world, Some("own"))
-    } else {
-        vhba.set_kept([].into())
+    match change {
+        Change::Missing | Change::Restored => present(&world, Some("own")),
+        Change::Replaced => vhba.set_expendable([(1, vhba.disks()[&1].generation)].into()),
+        Change::Accepted => set_rule(&vhba, LunRule { is_writer: true, accepted_at: 7, ..LunRule::default() }),
     }
     if change == Change::Restored {
         // A SAN of files ends the session when a LUN gets another disk.
@@ -86,6 +90,58 @@ fn restart_under_a_write(number: u8, change: Change, is_scsi: bool) {
     let is_written = |disk| std::fs::read(world.folder.path().join(disk)).unwrap().starts_with(&BLOCK);
     assert!(!is_written("other"), "{change:?}: the write reached another volume");
     assert_eq!([has_succeeded, is_written("own")], [returns; 2], "{change:?}");
+}
+
+#[test]
+fn a_write_reaches_a_lun_only_after_the_claim() {
+    std::thread::scope(|scope| {
+        for (number, is_scsi) in [(32, false), (33, true)] {
+            scope.spawn(move || claim_under_a_write(number, is_scsi));
+        }
+    });
+}
+
+fn claim_under_a_write(number: u8, is_scsi: bool) {
+    let mut world = World::new(number, &[(0, "first", SIZE), (1, "own", SIZE)]);
+    world.scsi_disks = is_scsi;
+    let vhba = world.vhba_at(1);
+    let served = world.serve(&vhba, 1);
+    let is_written = || std::fs::read(world.folder.path().join("own")).unwrap().starts_with(&BLOCK);
+    set_rule(&vhba, LunRule::default());
+    assert_eq!(served.errors_of_reads(4), [0; 4]);
+    assert!(!vhba.disks()[&1].awaits_claim, "a read asks for the claim");
+
+    let write = begin_write(&vhba, &served, is_scsi);
+    until("the request for the claim", || vhba.disks()[&1].awaits_claim.then_some(()));
+    set_rule(&vhba, LunRule { is_refused: true, ..LunRule::default() });
+    assert!(!write.recv_timeout(Duration::from_secs(20)).unwrap() && !is_written());
+    until("the end of the request", || {
+        Some(&vhba.disks()[&1]).filter(|disk| disk.was_refused && !disk.awaits_claim).map(drop)
+    });
+
+    set_rule(&vhba, LunRule::default());
+    std::thread::sleep(Duration::from_nanos(limits::REFUSAL));
+    let write = begin_write(&vhba, &served, is_scsi);
+    until("the report of the wait", || vhba.disks()[&1].outage.filter(|outage| *outage == Outage::Unclaimed));
+    assert!(!is_written());
+    set_rule(&vhba, LunRule { is_writer: true, ..LunRule::default() });
+    assert!(write.recv_timeout(Duration::from_secs(20)).unwrap() && is_written());
+}
+
+#[test]
+fn a_lun_that_is_not_the_recorded_volume_gets_no_disk() {
+    let mut world = World::new(34, &[(0, "first", SIZE), (1, "own", SIZE)]);
+    let vhba = world.vhba(&[], BTreeMap::new());
+    set_rule(&vhba, LunRule { volume: Some("naa.61".to_owned()), ..LunRule::default() });
+    world.move_home(1, &vhba);
+    let refused = until("the LUN", || vhba.disks().remove(&1));
+    assert_eq!((refused.unit, refused.outage), (None, Some(Outage::OtherVolume)));
+    set_rule(&vhba, LunRule { accepted_at: 7, ..LunRule::default() });
+    assert_eq!(world.serve(&vhba, 1).errors_of_reads(1), [0]);
+}
+
+fn set_rule(vhba: &Vhba, rule: LunRule) {
+    vhba.set_rules(Some([(1, rule)].into()));
 }
 
 fn present(world: &World, disk: Option<&str>) {

@@ -7,13 +7,13 @@ use twinrail_proto::domain::{RailAddresses, Wwn};
 use twinrail_storage::san::{Identity, Report, San, Session, SessionId, Tag};
 use twinrail_storage::scsi::{Cdb, Command, Lun};
 
-/// Returns loopback addresses derived from the process ID and a test number below 32. Use each number only once,
+/// Returns loopback addresses derived from the process ID and a test number below 56. Use each number only once,
 /// because another test's child process can keep a dropped listener open.
 pub fn addresses(test: u8, machine: u8) -> RailAddresses {
-    assert!(test < 32, "test {test} would share its addresses with another");
+    assert!(test < 56, "test {test} would share its addresses with another");
     let [_, _, high, low] = std::process::id().to_be_bytes();
     let on = |rail: u8| {
-        IpAddr::V4(Ipv4Addr::new(127, (test >> 3) << 6 | 32 | high & 0x1f, low, test << 5 | rail << 4 | machine))
+        IpAddr::V4(Ipv4Addr::new(127, ((test >> 3) + 1) << 5 | high & 0x1f, low, test << 5 | rail << 4 | machine))
     };
     RailAddresses { a: on(0), b: on(1) }
 }

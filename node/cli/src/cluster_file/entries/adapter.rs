@@ -221,18 +221,21 @@ pub struct Vhba {
     #[serde(skip_serializing_if = "is_default")]
     pub boot_lun: Option<LunNumber>,
     #[serde(skip_serializing_if = "is_default")]
+    pub shared_luns: BTreeSet<LunNumber>,
+    #[serde(skip_serializing_if = "is_default")]
     pub qos: Option<Name>,
 }
 
 impl Vhba {
     fn settings(&self) -> v1::VhbaTemplate {
-        let Self { wwpn: _, wwnn: _, wwn_pool, san, luns, boot_lun, qos } = self;
+        let Self { wwpn: _, wwnn: _, wwn_pool, san, luns, boot_lun, shared_luns, qos } = self;
         v1::VhbaTemplate {
             san: reference(ResourceKind::San, san.as_ref()),
             qos_policy: reference(ResourceKind::QosPolicy, qos.as_ref()),
             wwn_pool: reference(ResourceKind::Pool, wwn_pool.as_ref()),
             lun_mask: luns.iter().map(|it| it.get().into()).collect(),
             boot_lun: boot_lun.map(|it| it.get().into()),
+            shared_luns: shared_luns.iter().map(|lun| lun.get().into()).collect(),
         }
     }
 
@@ -250,11 +253,12 @@ impl Vhba {
     }
 
     pub fn describe_template(template: &v1::VhbaTemplate) -> Result<Self, Failure> {
-        let v1::VhbaTemplate { san, qos_policy, wwn_pool, lun_mask, boot_lun } = template;
+        let v1::VhbaTemplate { san, qos_policy, wwn_pool, lun_mask, boot_lun, shared_luns } = template;
         let (san, qos, wwn_pool) = (own_or_none(san)?, own_or_none(qos_policy)?, own_or_none(wwn_pool)?);
         let lun = |number: &u32| LunNumber::new(*number).map_err(strange);
         let (luns, boot_lun) = (each(lun_mask, lun)?, boot_lun.as_ref().map(lun).transpose()?);
-        Ok(Self { wwpn: None, wwnn: None, wwn_pool, san, luns, boot_lun, qos })
+        let shared_luns = each(shared_luns, lun)?;
+        Ok(Self { wwpn: None, wwnn: None, wwn_pool, san, luns, boot_lun, shared_luns, qos })
     }
 
     pub fn describe(vhba: &v1::Vhba, pools: &BTreeMap<Name, Pool>) -> Result<Self, Failure> {
@@ -269,6 +273,7 @@ impl Vhba {
             qos_policy,
             lun_mask,
             boot_lun,
+            shared_luns,
             home: _,
             etag: _,
             device: _,
@@ -278,7 +283,8 @@ impl Vhba {
         } = vhba.clone();
         let wwpn: Wwn = read(&wwpn)?;
         let wwn_pool = reference(ResourceKind::Pool, pool_of(wwpn, pools, |pool| &pool.wwn_range).as_ref());
-        let mut entry = Self::describe_template(&v1::VhbaTemplate { san, qos_policy, lun_mask, boot_lun, wwn_pool })?;
+        let mut entry =
+            Self::describe_template(&v1::VhbaTemplate { san, qos_policy, lun_mask, boot_lun, shared_luns, wwn_pool })?;
         entry.wwpn = Some(wwpn);
         entry.wwnn = Some(read(&wwnn)?);
         Ok(entry)

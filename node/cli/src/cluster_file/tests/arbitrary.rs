@@ -122,14 +122,24 @@ fn application() -> impl Strategy<Value = Profile> {
 }
 
 fn vhba() -> impl Strategy<Value = Vhba> {
-    let parts = (of(wwn()), of(wwn()), of(name()), of(name()), btree_set(lun(), 0..4), of(lun()), of(name()));
-    parts.prop_map(|(wwpn, wwnn, wwn_pool, san, luns, boot_lun, qos)| Vhba {
+    let parts = (
+        of(wwn()),
+        of(wwn()),
+        of(name()),
+        of(name()),
+        btree_set(lun(), 0..4),
+        of(lun()),
+        btree_set(lun(), 0..2),
+        of(name()),
+    );
+    parts.prop_map(|(wwpn, wwnn, wwn_pool, san, luns, boot_lun, shared_luns, qos)| Vhba {
         wwpn,
         wwnn,
         wwn_pool,
         san,
         luns,
         boot_lun,
+        shared_luns,
         qos,
     })
 }

@@ -5,6 +5,7 @@ mod upgrade;
 use std::sync::OnceLock;
 
 use tonic::{Request, Response, Status};
+use twinrail_control::writers;
 use twinrail_proto::domain::{ResourceKind, Revision, Timing, Upgrade};
 use twinrail_proto::grpc::convert::{
     Path, Problems, duration, parse_reference, read_grace, read_millis, read_timing, resource_name, timestamp,
@@ -21,6 +22,7 @@ use crate::api::update::Update;
 use crate::api::{Api, audit_text};
 use crate::placement::planning::unreadable;
 use crate::problems::tasks::task_name;
+use crate::servers::lun_rules::seen_luns;
 use crate::{Intent, PathStatus};
 
 #[tonic::async_trait]
@@ -119,9 +121,15 @@ impl v1::cluster_service_server::ClusterService for Api {
         request: Request<v1::FinalizeUpgradeRequest>,
     ) -> Reply<v1::FinalizeUpgradeResponse> {
         let (head, v1::FinalizeUpgradeRequest { request_id, validate_only }) = Head::split(request);
-        let (before, level) = (self.read(&head, false).await?.level().0, Vocabulary::NEWEST.0);
+        let level = Vocabulary::NEWEST.0;
+        let (before, luns) = {
+            let state = self.read(&head, false).await?;
+            let profiles = state.profiles().values().filter(|_| state.level() < Vocabulary::RELEASE_0_6);
+            let seen = profiles.flat_map(|found| seen_luns(self.cluster.core(), &found.value)).collect();
+            (state.level().0, writers::at_upgrade(&state, &seen))
+        };
         let head = head.change(request_id, validate_only);
-        let mut outcome = head.outcome(self.change(&head, Intent::Apply(Operation::Finalize { level })).await?);
+        let mut outcome = head.outcome(self.change(&head, Intent::Apply(Operation::Finalize { level, luns })).await?);
         if before < level {
             let effect = upgrade::updated("cluster".to_owned(), "level", &before.to_string(), &level.to_string());
             outcome.effects.push(effect);

@@ -1,7 +1,7 @@
 //! Profiles: created, listed and deleted as other resources; bound to servers by their own methods.
 
 use tonic::{Request, Response, Status};
-use twinrail_proto::domain::{Name, Profile, ResourceKind, Revision};
+use twinrail_proto::domain::{LunNumber, Name, Profile, ResourceKind, Revision};
 use twinrail_proto::grpc::convert::{
     Path, parse_etag, parse_name, parse_optional_reference, parse_reference, read_each, read_map,
 };
@@ -188,15 +188,26 @@ impl v1::profile_service_server::ProfileService for Api {
     }
 
     async fn accept_volume(&self, request: Request<v1::AcceptVolumeRequest>) -> Reply<v1::AcceptVolumeResponse> {
-        let (head, v1::AcceptVolumeRequest { name, mount, etag, request_id, validate_only }) = Head::split(request);
+        let (head, v1::AcceptVolumeRequest { name, mount, vhba, lun, etag, request_id, validate_only }) =
+            Head::split(request);
         let head = head.change(request_id, validate_only);
         let (profile, if_match) = addressed(ResourceKind::Profile, &name, &etag)?;
-        let mount = checked(|problems| problems.check(&Path::Root("mount"), Name::new(mount)))?;
+        let disk = if vhba.is_empty() { format!("the LUN of mount {mount}") } else { format!("LUN {lun} of {vhba}") };
         let text = format!(
-            "if the LUN of mount {mount} is missing or another volume, the writes that wait for it are lost, and the \
-             application restarts on the next volume that appears there, even after this call has returned"
+            "if {disk} is missing or another volume, the writes that wait for it are lost, and the profile uses the next \
+             volume that appears there, even after this call has returned"
         );
-        let operation = Operation::AcceptVolume { profile: profile.clone(), mount, if_match };
+        let operation = checked(|problems| {
+            let profile = profile.clone();
+            if vhba.is_empty() {
+                let mount = problems.check(&Path::Root("mount"), Name::new(mount))?;
+                return Some(Operation::AcceptVolume { profile, mount, if_match });
+            }
+            problems.check(&Path::Root("mount"), mount.is_empty().then_some(()).ok_or("cannot be set with `vhba`"))?;
+            let vhba = problems.check(&Path::Root("vhba"), Name::new(vhba))?;
+            let lun = problems.check(&Path::Root("lun"), LunNumber::new(lun))?;
+            Some(Operation::AcceptLunVolume { profile, vhba, lun, if_match })
+        })?;
         let (profile, mut outcome) = self.change_profile(&head, profile, operation).await?;
         if profile.as_ref().is_none_or(|profile| profile.binding.is_some()) {
             let reason = v1::Reason::VolumeChanged.into();

@@ -11,7 +11,7 @@ use twinrail_proto::domain::{
 };
 use twinrail_proto::grpc::convert::{adapter_name, resource_name};
 use twinrail_proto::grpc::v1::{Disruption, Reason};
-use twinrail_raft_store::state::{Operation, State};
+use twinrail_raft_store::state::{Operation, State, Vocabulary};
 
 use super::impact::deployed;
 use super::warnings::{bounded, warning};
@@ -102,7 +102,7 @@ fn denied_replies(list: &AccessList) -> Vec<Disruption> {
     rules::unanswered(&list.rules).map(describe).chain(icmp).map(warn).collect()
 }
 
-/// The LUNs that the server will format if they are blank.
+/// The LUNs that the server will format if they are blank, or refuse if they are not their mount's volume.
 fn formatted_disks(state: &State, operation: &Operation) -> Option<Vec<Disruption>> {
     let profile = match operation {
         Operation::BindProfile { profile, .. } => state.profiles().get(profile)?.value.clone(),
@@ -113,12 +113,25 @@ fn formatted_disks(state: &State, operation: &Operation) -> Option<Vec<Disruptio
         }
         _ => return None,
     };
+    let former_sources = state.profiles().get(&profile.name)?.value.mount_sources();
     let warn = |(name, source)| {
+        let former = former_sources.iter().find(|(mount, former)| *mount == name && *former != source);
         let (name, mount) = profile.application.mounts.iter().find(|(mount, _)| mount.as_str() == name)?;
+        let resource = resource_name(ResourceKind::Profile, &profile.name);
+        if state.level() >= Vocabulary::RELEASE_0_6
+            && former.is_some_and(|(_, former)| profile.volumes.iter().any(|volume| volume.source == *former))
+        {
+            let text = format!(
+                "{0}: mount {name} keeps its volume, so it fails if LUN {1} is another one, until you run \
+                 `twinrail profile accept-volume {0} {name}`",
+                profile.name, mount.lun
+            );
+            return Some(warning(resource, Reason::VolumeChanged, text));
+        }
         let is_new = profile.volumes.iter().all(|volume| !volume.source.is_same_lun(source));
         let kind = mount.format.filter(|_| is_new)?;
         let text = format!("{}: mount {name} formats LUN {} with {kind} if it is blank", profile.name, mount.lun);
-        Some(warning(resource_name(ResourceKind::Profile, &profile.name), Reason::NoFileSystem, text))
+        Some(warning(resource, Reason::NoFileSystem, text))
     };
     Some(profile.mount_sources().into_iter().filter_map(warn).collect())
 }

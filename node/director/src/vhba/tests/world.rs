@@ -139,7 +139,7 @@ impl World {
             server: name("s1"),
             adapter: ADAPTER,
             incarnation: Incarnation::from_random(7),
-            timeouts: Timeouts::DEFAULT,
+            timeouts: Timeouts::BRIEF,
         };
         let known = [1, 2].map(|it| (DirectorId(it), addresses(test, it as u8))).into();
         let (own, data) = (addresses(test, 7), DataPorts::default());
