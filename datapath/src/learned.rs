@@ -76,7 +76,7 @@ impl Learned {
                 }
                 known.insert(key, value);
             }
-            Store::Kernel(map) => _ = map.insert(key, value, 0),
+            Store::Kernel(map) => _ = map.insert(&key, &value, 0),
         }
     }
 

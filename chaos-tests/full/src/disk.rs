@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use twinrail_raft_store::store::disk::{Change, ChaosDisk, Disk, Record};
 use twinrail_raft_store::store::{Settle, StoreError};
 

@@ -1,6 +1,6 @@
 //! The kinds of faults, and how a seed draws a schedule of them.
 
-use rand::Rng;
+use rand::RngExt;
 use rand::rngs::SmallRng;
 use twinrail_harness::{self as harness, Argument, FaultKind, Named, Takes};
 

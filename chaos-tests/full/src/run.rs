@@ -4,7 +4,7 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use serde::{Deserialize, Serialize};
 use twinrail_chaos_tests::nemesis::evidence::Evidence;
 use twinrail_chaos_tests::nemesis::invariants as nemesis;

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use turmoil::{Builder, Sim};
 use twinrail_common::config::TimingSettings;
 use twinrail_director::RaftSettings;

@@ -5,7 +5,7 @@
 use anyhow::{Result, ensure};
 use rand::rngs::SmallRng;
 use rand::seq::IndexedRandom;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use twinrail_lab::{Lab, Layout, remnants};
 
 const SEEDS: u8 = 12;

@@ -2,7 +2,7 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use twinrail_proto::domain::RailAddresses;
 use twinrail_proto::rail::HEADER_LENGTH;
 

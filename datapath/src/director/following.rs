@@ -72,6 +72,6 @@ impl Following {
     pub fn advance_to(cell: &Cell, epoch: Epoch) {
         let is_over = |word: u64| word != 0 && word & CHOSEN == 0 && word >> EPOCH_SHIFT < epoch.0;
         let advanced = |word: u64| is_over(word).then_some(epoch.0 << EPOCH_SHIFT | u64::from(word as u8));
-        _ = cell.word(FOLLOWING).fetch_update(Ordering::AcqRel, Ordering::Acquire, advanced);
+        _ = cell.word(FOLLOWING).try_update(Ordering::AcqRel, Ordering::Acquire, advanced);
     }
 }

@@ -53,7 +53,9 @@ impl KernelFilters {
     pub fn add(&mut self, number: u32, filter: &Filter) -> Result<(), KernelError> {
         if !self.written.contains(&number) {
             let lists = filter.access_lists.iter().map(|rules| self.add_list(rules)).collect::<Result<Vec<_>, _>>()?;
-            self.filters.insert(number, encode_filter(filter, &lists), 0).map_err(|_| KernelError::Full("filters"))?;
+            self.filters
+                .insert(&number, &encode_filter(filter, &lists), 0)
+                .map_err(|_| KernelError::Full("filters"))?;
             self.written.insert(number);
         }
         Ok(())
@@ -64,7 +66,7 @@ impl KernelFilters {
             return Ok(*number);
         }
         self.last_list = self.last_list % u32::MAX + 1;
-        self.lists.insert(self.last_list, encode_list(rules), 0).map_err(|_| KernelError::Full("access_lists"))?;
+        self.lists.insert(&self.last_list, &encode_list(rules), 0).map_err(|_| KernelError::Full("access_lists"))?;
         self.list_numbers.insert(Arc::clone(rules), self.last_list);
         Ok(self.last_list)
     }

@@ -73,7 +73,7 @@ impl LeaseGate {
 
     /// From now on, the socket sends only while the vHBA has a lease.
     pub fn cover(&self, socket: &TcpStream, destination: IpAddr, wwpn: Wwn) -> io::Result<()> {
-        lock(&self.sockets).insert(socket, wwpn.to_u64(), 0).map_err(io::Error::other)?;
+        lock(&self.sockets).insert(socket, &wwpn.to_u64(), 0).map_err(io::Error::other)?;
         lock(&self.destinations).insert(destination);
         let device = device_to(destination).filter(|device| !lock(&self.devices).contains(device));
         // A device that refuses the program must not stop the disk. The next check reports it.
@@ -148,7 +148,7 @@ impl Leases {
             self.in_kernel.remove(&key).map(|()| self.written.remove(&key))
         } else {
             let value = [lease.end, lease.is_stand_in.into()];
-            self.in_kernel.insert(key, value, 0).map(|()| self.written.insert(key, lease))
+            self.in_kernel.insert(&key, &value, 0).map(|()| self.written.insert(key, lease))
         };
         if let Err(error) = result {
             tracing::error!(%error, "cannot update a lease in the lease gate");

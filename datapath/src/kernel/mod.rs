@@ -272,7 +272,7 @@ fn load(role: Role, tunnel: i32, recording: bool) -> Result<Ebpf, KernelError> {
     };
     let (tunnel, recording) = (tunnel as u32, u32::from(recording));
     let mut loader = EbpfLoader::new();
-    loader.btf(None).override_global("tunnel", &tunnel, true).override_global("recording", &recording, true);
+    loader.override_global("tunnel", &tunnel, true).override_global("recording", &recording, true);
     if recording == 0 {
         loader.map_max_entries(flights::MAP, 1);
     }

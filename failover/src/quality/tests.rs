@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use twinrail_proto::domain::{Grade, PacketCounts, PathGrades, PathQuality, PathReading, Rail};
 
 use super::*;

@@ -31,7 +31,7 @@ pub trait Readable: Message + Name {
 
 pub fn table(headings: &[&str], rows: impl IntoIterator<Item = Vec<String>>) -> Table {
     let mut table = Table::new();
-    table.load_preset(presets::NOTHING).set_header(headings);
+    table.load_style(presets::NOTHING).set_header(headings);
     table.add_rows(rows);
     for column in table.column_iter_mut() {
         column.set_padding((0, 2));

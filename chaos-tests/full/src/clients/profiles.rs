@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use tonic::transport::Channel;
 use tonic::{Code, Request, Status};
 use twinrail_proto::grpc::v1;

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use tonic::transport::Channel;
 use tonic::{Code, Request};
 use twinrail_chaos_tests::nemesis::clients::api::{name, refusal, send};

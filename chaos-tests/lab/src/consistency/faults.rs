@@ -5,7 +5,7 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 use rand::rngs::SmallRng;
 use rand::seq::SliceRandom;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use twinrail_proto::domain::Rail;
 
 use crate::measure::clock::{self, Nanos};
@@ -132,7 +132,7 @@ fn wait_for_another(cli: &Cli, before: &Vhba, fault: Fault) -> Result<Option<u64
     // What was decided while it slept is known by now, or soon.
     std::thread::sleep(AWAKE_FOR);
     let now = cli.wait_for_vhba(VHBA, TAKEN_OVER_WITHIN, |vhba| !vhba.home().is_empty())?;
-    Ok(Some(now.epoch()?).filter(|_| another(&now)))
+    Ok(another(&now).then_some(now.epoch()?))
 }
 
 #[cfg(test)]

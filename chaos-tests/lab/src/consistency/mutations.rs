@@ -6,7 +6,7 @@ use std::time::Duration;
 use anyhow::Result;
 use rand::rngs::SmallRng;
 use rand::seq::SliceRandom;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 
 use super::block::BLOCK;
 use super::disk::{Cookie, Disk, Reply, Request};

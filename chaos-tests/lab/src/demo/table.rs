@@ -14,7 +14,7 @@ const NUMBERS: [usize; 2] = [5, 6];
 /// One row a vNIC: as it was before the faults, and what became of it.
 pub fn print(rows: &[(Seen, Vnic)]) {
     let mut table = Table::new();
-    table.load_preset(presets::UTF8_HORIZONTAL_ONLY).set_content_arrangement(ContentArrangement::Disabled);
+    table.load_style(presets::UTF8_HORIZONTAL_ONLY).set_content_arrangement(ContentArrangement::Disabled);
     table.set_header(HEADER);
     for index in NUMBERS {
         if let Some(column) = table.column_mut(index) {

@@ -14,7 +14,7 @@ pub struct Writer {
 
 impl Writer {
     pub fn fill(&mut self, block: &mut [u8; BLOCK]) {
-        for word in block.chunks_exact_mut(WORD) {
+        for word in block.as_chunks_mut::<WORD>().0 {
             word.copy_from_slice(&self.next.to_be_bytes());
             self.next += 1;
         }

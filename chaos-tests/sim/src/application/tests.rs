@@ -202,12 +202,11 @@ fn with_each_fault(name: &str, story: impl Fn(&mut Bench), check: impl Fn(&Bench
     let mut undisturbed = Bench::new(GOAL);
     story(&mut undisturbed);
     assert!(undisturbed.actions.len() > 10, "{name}");
-    for number in 0..undisturbed.actions.len() {
+    for (number, (_, action)) in undisturbed.actions.iter().enumerate() {
         for fault in [Fault::ActionFails, Fault::AgentRestarts, Fault::PermitExpires] {
             let mut bench = Bench { fault: Some((fault, number)), ..Bench::new(GOAL) };
             story(&mut bench);
             bench.run(RUNS_WITHIN);
-            let (_, action) = undisturbed.actions[number];
             assert!(check(&bench), "{name}; {fault:?} in action {number}, {action:?}: {:#?}", bench.machine);
         }
     }

@@ -40,7 +40,7 @@ impl Failover {
     /// What a server chooses when it has heard every beacon for long.
     pub(super) fn calm_choice(state: &State, server: Id) -> Option<Id> {
         let choice = state.server(server).choice?;
-        let heard_for = |id| Some(RETURN_AFTER).filter(|_| state.director(id).alive && state.director(id).lease);
+        let heard_for = |id| (state.director(id).alive && state.director(id).lease).then_some(RETURN_AFTER);
         Some(choice.next(choice.candidates.map(heard_for)))
     }
 

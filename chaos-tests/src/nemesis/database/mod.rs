@@ -14,7 +14,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Result, bail};
 use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use twinrail_lab::layout::LAN_HOST_NAME;
 use twinrail_lab::measure::clock::{self, Nanos};
 use twinrail_lab::postgresql::{self, ADDRESS, SERVERS};

@@ -5,7 +5,7 @@ use std::time::Duration;
 use anyhow::Result;
 use rand::rngs::SmallRng;
 use rand::seq::SliceRandom;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use twinrail_lab::layout::ARRAY_NAME;
 
 use super::{Fault, Struck};

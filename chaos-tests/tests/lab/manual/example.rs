@@ -39,8 +39,7 @@ fn read(page: &str) -> (Vec<Example<'_>>, Vec<&str>) {
     let mut others = Vec::new();
     let mut follows_script = false;
     let parts: Vec<&str> = page.split("```").collect();
-    for pair in parts.chunks_exact(2) {
-        let (prose, block) = (pair[0], pair[1]);
+    for &[prose, block] in parts.as_chunks().0 {
         let output = block.strip_prefix("text\n").filter(|_| follows_script && prose.trim().is_empty());
         match (block.strip_prefix("sh\n"), examples.last_mut()) {
             (Some(script), _) => examples.push(Example { script, output: None }),

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use aya::programs::{SchedClassifier, TestRun, TestRunOptions};
 use aya::{Ebpf, EbpfLoader, include_bytes_aligned};
 use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 
 use super::*;
 use crate::kernel::{CAUSES, KernelFilters};
@@ -28,7 +28,7 @@ struct Kernel {
 impl Kernel {
     fn load() -> Self {
         let object = include_bytes_aligned!("../../../bpf/filter_test.o");
-        let mut loaded = EbpfLoader::new().btf(None).load(object).expect("this test needs root");
+        let mut loaded = EbpfLoader::new().load(object).expect("this test needs root");
         for (_, program) in loaded.programs_mut() {
             <&mut SchedClassifier>::try_from(program).unwrap().load().unwrap();
         }

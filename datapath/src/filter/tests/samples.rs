@@ -2,7 +2,7 @@
 
 use std::net::IpAddr;
 
-use rand::Rng;
+use rand::RngExt;
 use rand::rngs::SmallRng;
 use rand::seq::IndexedRandom;
 use twinrail_proto::domain::{AccessRule, Direction, MacAddress};

@@ -103,7 +103,7 @@ impl Taken {
     /// The other thread may have said a newer one since this was read.
     fn say(&self, count: u32) {
         let newer = |told| (ahead(count, told) > 0).then_some(count);
-        let _ = self.told.fetch_update(Ordering::Relaxed, Ordering::Relaxed, newer);
+        let _ = self.told.try_update(Ordering::Relaxed, Ordering::Relaxed, newer);
     }
 }
 

@@ -40,7 +40,7 @@ pub enum Found {
 impl Stamp {
     pub fn image(&self) -> Vec<u8> {
         let mut image = vec![self.sequence.wrapping_mul(FILLERS) as u8; BLOCK];
-        for (sector, bytes) in (0..).zip(image.chunks_exact_mut(SECTOR)) {
+        for (sector, bytes) in (0..).zip(image.as_chunks_mut::<SECTOR>().0) {
             let head = [MAGIC, self.sequence, self.block, self.epoch, sector].map(u64::to_be_bytes);
             bytes[..HEAD].copy_from_slice(head.as_flattened());
             bytes[SECTOR - WORD..].copy_from_slice(&self.sequence.to_be_bytes());

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use rand::rngs::SmallRng;
 use rand::seq::IndexedRandom;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use twinrail_datapath_sys::{PacketSocket, ReceiveQueue};
 
 use super::lab::{Lab, Machine, eventually, is_emulated};

@@ -11,16 +11,14 @@ use std::time::{Duration, SystemTime};
 
 use bytes::Bytes;
 use fuser::{
-    BackgroundSession, BsdFileFlags, Config, Errno, FileAttr, FileHandle, FileType, Filesystem, FopenFlags, Generation,
-    INodeNo, InitFlags, KernelConfig, LockOwner, MountOption, OpenFlags, ReplyAttr, ReplyData, ReplyDirectory,
-    ReplyEmpty, ReplyEntry, ReplyOpen, ReplyWrite, ReplyXattr, Session, TimeOrNow, WriteFlags,
+    BackgroundSession, Config, Errno, FallocateFlags, FileAttr, FileHandle, FileType, Filesystem, FopenFlags,
+    Generation, INodeNo, InitFlags, KernelConfig, LockOwner, MountOption, OpenFlags, ReplyAttr, ReplyData,
+    ReplyDirectory, ReplyEmpty, ReplyEntry, ReplyOpen, ReplyWrite, ReplyXattr, Session, SetAttr, WriteFlags,
 };
 use parking_lot::Mutex;
 use rustix::fs::{AtFlags, CWD, StatxAttributes, StatxFlags, statx};
 use twinrail_datapath::Priority;
 use twinrail_storage::nbd::{self, BlockDevice, Request, Ticket, Zeroing};
-
-use super::loops;
 
 /// The largest write in bytes, equal to the largest transfer of one command.
 const LARGEST_WRITE: u32 = 1 << 20;
@@ -32,9 +30,6 @@ const FORGET_AT_ONCE: Duration = Duration::ZERO;
 /// The unmount timeout. A copy of the mount in another namespace keeps the session alive until the directory is
 /// removed.
 const ENDS_WITHIN: Duration = Duration::from_secs(1);
-/// `fallocate`'s modes: what a loop device asks for when blocks are discarded, and when they are zeroed.
-const PUNCH_HOLE: i32 = 0x02;
-const ZERO_RANGE: i32 = 0x10;
 
 /// A LUN as a file.
 #[derive(Clone)]
@@ -52,8 +47,6 @@ type Table = Arc<Mutex<BTreeMap<u64, DiskFile>>>;
 /// The mounted file system. Dropping it unmounts it.
 pub struct Files {
     session: Option<BackgroundSession>,
-    /// Sessions that another program has unmounted. They serve their loop devices until those are detached.
-    unmounted: Vec<BackgroundSession>,
     folder: PathBuf,
     table: Table,
     /// Prevents a deadlock when this process is killed as the last one of its mount namespace. The kernel would unmount
@@ -68,7 +61,7 @@ impl Files {
         let _mount_namespace = File::open("/proc/thread-self/ns/mnt")?;
         let table = Table::default();
         let session = Some(start(folder, source, &table)?);
-        Ok(Self { session, unmounted: Vec::new(), folder: folder.to_owned(), table, _mount_namespace })
+        Ok(Self { session, folder: folder.to_owned(), table, _mount_namespace })
     }
 
     /// Mounts the file system again after `umount --lazy`. Without it, no further LUN could get a loop device.
@@ -79,8 +72,10 @@ impl Files {
             |status| (status.stx_attributes_mask - status.stx_attributes).contains(StatxAttributes::MOUNT_ROOT),
         );
         if is_unmounted {
-            self.unmounted.retain(|session| !session.guard.is_finished());
-            self.unmounted.extend(self.session.replace(start(&self.folder, source, &self.table)?));
+            if let Some(unmounted) = self.session.replace(start(&self.folder, source, &self.table)?) {
+                // It serves its loop devices until those are detached.
+                std::thread::Builder::new().name("unmounted".into()).spawn(move || unmounted.join())?;
+            }
             tracing::warn!(directory = ?self.folder, "restored a vHBA's FUSE file system, which had been unmounted");
         }
         Ok(())
@@ -120,18 +115,17 @@ impl Drop for Files {
     fn drop(&mut self) {
         let Some(session) = self.session.take() else { return };
         let (ended, end) = mpsc::channel();
-        let unmount = move || drop(ended.send(session.umount_and_join()));
+        let folder = self.folder.clone();
+        // The unmount is lazy: the directory is free at once, even if files are open.
+        let unmount = move || {
+            if let Err(error) = session.umount_and_join() {
+                tracing::warn!(%error, ?folder, "removed LUNs that are still in use; applications will get I/O errors");
+            }
+            _ = ended.send(());
+        };
         // Without a thread the session is dropped, which unmounts too.
         let _ = std::thread::Builder::new().name("unmount".into()).spawn(unmount);
-        if let Ok(Err(error)) = end.recv_timeout(ENDS_WITHIN) {
-            tracing::warn!(
-                %error, folder = ?self.folder,
-                "removing LUNs that are still in use; applications will get I/O errors"
-            );
-            if let Err(error) = loops::unmount(&self.folder) {
-                tracing::warn!(%error, folder = ?self.folder, "cannot unmount a vHBA's FUSE file system");
-            }
-        }
+        _ = end.recv_timeout(ENDS_WITHIN);
         // Copies of the mount in other namespaces go with its directory.
         let _ = std::fs::remove_dir(&self.folder);
     }
@@ -182,23 +176,14 @@ impl Filesystem for Luns {
         }
     }
 
-    /// Changes nothing, but makes the kernel adopt the file's size. See [`loops::resize`].
+    /// Changes nothing, but makes the kernel adopt the file's size. See [`super::loops::resize`].
     fn setattr(
         &self,
         request: &fuser::Request,
         inode: INodeNo,
-        _mode: Option<u32>,
-        _user: Option<u32>,
-        _group: Option<u32>,
-        _size: Option<u64>,
-        _accessed: Option<TimeOrNow>,
-        _modified: Option<TimeOrNow>,
-        _changed: Option<SystemTime>,
+        _changes: SetAttr,
         handle: Option<FileHandle>,
-        _created: Option<SystemTime>,
-        _attributes_changed: Option<SystemTime>,
-        _backed_up: Option<SystemTime>,
-        _flags: Option<BsdFileFlags>,
+        _kill_suid: bool,
         reply: ReplyAttr,
     ) {
         self.getattr(request, inode, handle, reply);
@@ -214,7 +199,7 @@ impl Filesystem for Luns {
     }
 
     /// Nothing is cached between the loop device and the LUN: another server may write to it.
-    fn open(&self, _request: &fuser::Request, _inode: INodeNo, _flags: OpenFlags, reply: ReplyOpen) {
+    fn open(&self, _request: &fuser::Request, _inode: INodeNo, _flags: OpenFlags, _kill_suid: bool, reply: ReplyOpen) {
         reply.opened(FileHandle(0), FopenFlags::FOPEN_DIRECT_IO | FopenFlags::FOPEN_PARALLEL_DIRECT_WRITES);
     }
 
@@ -306,10 +291,10 @@ impl Filesystem for Luns {
         _handle: FileHandle,
         offset: u64,
         length: u64,
-        mode: i32,
+        mode: FallocateFlags,
         reply: ReplyEmpty,
     ) {
-        let zeroes = mode & (PUNCH_HOLE | ZERO_RANGE) != 0;
+        let zeroes = mode.intersects(FallocateFlags::FALLOC_FL_PUNCH_HOLE | FallocateFlags::FALLOC_FL_ZERO_RANGE);
         let Ok(length) = u32::try_from(length) else { return reply.error(Errno::EOPNOTSUPP) };
         if !zeroes || length == 0 {
             return reply.error(Errno::EOPNOTSUPP);

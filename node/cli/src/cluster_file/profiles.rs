@@ -154,7 +154,7 @@ impl Update<'_> {
         };
         let seen = present.in_words_of(wanted);
         if seen != *wanted {
-            let kept = Some(self.before.1).filter(|_| wanted.keeps_identity_of(present));
+            let kept = wanted.keeps_identity_of(present).then_some(self.before.1);
             self.edits.differences.extend(differences(&field, &seen, wanted));
             self.edits.calls.push(wanted.update(self.name, adapter, kept)?);
         }

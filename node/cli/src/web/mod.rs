@@ -150,7 +150,7 @@ impl Web {
     fn hosts(&self, address: IpAddr) -> Vec<String> {
         let literal = if address.is_ipv6() { format!("[{address}]") } else { address.to_string() };
         let machine = std::fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_default();
-        let others = [Some(literal).filter(|_| !address.is_unspecified()), guard::parse_host(&machine).ok()];
+        let others = [(!address.is_unspecified()).then_some(literal), guard::parse_host(&machine).ok()];
         self.host.iter().cloned().chain(others.into_iter().flatten()).chain(["localhost".to_owned()]).collect()
     }
 

@@ -155,7 +155,7 @@ async fn claim(core: &SharedCore) -> Result<(), CallError> {
 
 /// Gives the director's record the server of its `[namespace]`, unless it names one: the server may have been renamed.
 async fn record_server(core: &SharedCore) -> Infallible {
-    let Some(namespace) = &core.config.namespace else { return std::future::pending().await };
+    let Some(namespace) = &core.config.namespace else { match std::future::pending::<Infallible>().await {} };
     let missing_record = || {
         let state = core.state.read();
         let is_possible =

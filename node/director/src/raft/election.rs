@@ -67,7 +67,7 @@ async fn stand(core: &Core, lost: Option<DirectorId>, courtesy: &mut Courtesy) {
     let Ok(vote) = core.raft.with_raft_state(|state| *state.vote_ref()).await else { return };
     let given = Candidacy { term: vote.leader_id.term, candidate: DirectorId(vote.leader_id.node_id) };
     let another = given.candidate != DirectorId(core.own_id) && Some(given.candidate) != lost;
-    if courtesy.leaves_out(Some(given).filter(|_| another)) {
+    if courtesy.leaves_out(another.then_some(given)) {
         tracing::info!(
             term = given.term,
             to = given.candidate.0,

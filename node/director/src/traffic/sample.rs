@@ -30,7 +30,7 @@ pub(crate) async fn sample_adapters(core: SharedCore) {
     let mut recorder = Recorder::default();
     let mut stalls = Stalls::default();
     let mut drops = DropWatch::default();
-    for round in 0_u64.. {
+    for round in 0..=u64::MAX {
         let vnics = core.frames.counters().adapters;
         let readings = read_adapters(&core, &vnics, &mut stalls);
         if round % JUDGE_DROPS_EVERY == 0 {

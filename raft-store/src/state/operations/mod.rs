@@ -221,8 +221,7 @@ fn set_server_lost_after(draft: &mut Draft<'_>, ms: u64) -> Result<(), Rejection
     if !SERVER_LOST_AFTER_MS.contains(&ms) {
         return Err(checks::invalid("cluster.server_lost_after", "must be 2 seconds to 1 hour"));
     }
-    draft.extras.server_lost_after_ms =
-        Some(ms).filter(|_| u128::from(ms) != draft.base.server_lost_after().as_millis());
+    draft.extras.server_lost_after_ms = (u128::from(ms) != draft.base.server_lost_after().as_millis()).then_some(ms);
     Ok(())
 }
 

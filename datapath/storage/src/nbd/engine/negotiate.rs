@@ -177,7 +177,7 @@ impl Wish {
         let length = data.try_get_u32().ok()? as usize;
         let name = (length <= data.len()).then(|| data.split_to(length))?;
         let count = usize::from(data.try_get_u16().ok()?);
-        let information = data.chunks_exact(2).map(|it| u16::from_be_bytes([it[0], it[1]])).collect();
+        let information = data.as_chunks().0.iter().copied().map(u16::from_be_bytes).collect();
         (data.len() == 2 * count).then_some(Self { name, information })
     }
 }

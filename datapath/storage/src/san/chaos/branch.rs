@@ -1,7 +1,7 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
-use rand::Rng;
+use rand::RngExt;
 use rand::rngs::SmallRng;
 use twinrail_datapath::Nanos;
 use twinrail_datapath_sys::EventFd;

@@ -3,7 +3,7 @@ use std::net::{SocketAddr, TcpStream};
 use std::os::fd::{AsFd, BorrowedFd};
 use std::sync::Arc;
 
-use rand::Rng;
+use rand::RngExt;
 use twinrail_datapath::{LeaseGate, Nanos};
 use twinrail_datapath_sys::{Epoll, begin_connection, discard_on_close};
 use twinrail_proto::domain::Wwn;

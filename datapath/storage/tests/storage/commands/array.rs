@@ -5,7 +5,7 @@ use std::os::fd::BorrowedFd;
 use std::sync::{Arc, Mutex, MutexGuard};
 
 use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use twinrail_datapath::Nanos;
 use twinrail_storage::san::{NotTaken, Refused, Report, Session, SessionEnd, Tag};
 use twinrail_storage::scsi::{

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use twinrail_datapath::Nanos;
 use twinrail_proto::domain::{DirectorId, Epoch, Rail};
 use twinrail_proto::rail::command::{Body, CommandNumber, Credits, Head, RefusalCause, Refused};

@@ -156,7 +156,7 @@ fn a_stopped_unit_keeps_its_blocks_to_itself() {
 fn the_list_of_commands_is_the_truth() {
     let mut unit = Unit::new(&[1]);
     let list = unit.reads(1, "a3 0c 00 00 00 00 00 00 ff ff 00 00").data_in;
-    let listed: Vec<[u8; 8]> = list[4..].chunks_exact(8).map(|it| it.try_into().expect("eight")).collect();
+    let listed: Vec<[u8; 8]> = list[4..].as_chunks().0.to_vec();
     assert!(listed.len() > 40);
     for opcode in 0..=0xffu8 {
         let length = listed.iter().find(|it| it[0] == opcode).map(|it| usize::from(it[7]));

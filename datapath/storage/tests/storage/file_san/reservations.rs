@@ -56,7 +56,7 @@ impl Unit {
     /// The keys, in no order that matters.
     fn keys(&mut self) -> Vec<u64> {
         let data = self.execute(1, Cdb::persistent_reserve_in(0, 1024), vec![]).response.data_in;
-        data[8..].chunks_exact(8).map(|it| u64::from_be_bytes(it.try_into().expect("eight"))).collect()
+        data[8..].as_chunks().0.iter().copied().map(u64::from_be_bytes).collect()
     }
 
     /// Key and type.

@@ -79,7 +79,7 @@ impl World {
 
 fn luns(host: &mut Host) -> Vec<String> {
     let data = host.run(Command::reading(Lun::ZERO, Cdb::report_luns(4096), 4096)).data_in;
-    data[8..].chunks_exact(8).map(|it| Lun::from_bytes(it.try_into().expect("eight")).to_string()).collect()
+    data[8..].as_chunks().0.iter().map(|&bytes| Lun::from_bytes(bytes).to_string()).collect()
 }
 
 #[test]

@@ -92,8 +92,7 @@ fn only_the_named_initiator_gets_in_and_sees_its_luns() {
         assert!(why.contains("status 02"), "{why}");
         let mut client = Client::log_in(&san(tgtd), identity(WWPN));
         let luns = client.execute(Command::reading(Lun::ZERO, Cdb::report_luns(4096), 4096));
-        let shown: Vec<Lun> =
-            luns.data_in[8..].chunks_exact(8).map(|it| Lun::from_bytes(it.try_into().unwrap())).collect();
+        let shown: Vec<Lun> = luns.data_in[8..].as_chunks().0.iter().copied().map(Lun::from_bytes).collect();
         assert_eq!(shown, [lun(0), lun(1), lun(2)]);
         ready(&mut client, lun(1));
         let capacity = client.execute(Command::reading(lun(1), Cdb::read_capacity_16(32), 32));

@@ -5,7 +5,7 @@ use std::net::{IpAddr, Shutdown, SocketAddr, TcpStream};
 
 use proptest::prelude::*;
 use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use twinrail_datapath::auth::{Cipher, Demands, HANDSHAKE_LENGTH, Handshake, Policy, StreamAuth};
 use twinrail_proto::rail::command::{Attribute, Body, COMMAND_PORT, Command, CommandNumber, Head};
 use twinrail_storage::commands::Parcel;

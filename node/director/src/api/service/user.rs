@@ -40,7 +40,7 @@ standard_service! {
             if !validate_only {
                 self.cluster.confirm_certificate(&issued).await;
             }
-            let certificate = Some(certificate).filter(|_| !validate_only);
+            let certificate = (!validate_only).then_some(certificate);
             Ok(Response::new(v1::IssueCertificateResponse { certificate, outcome: Some(head.outcome(applied)) }))
         }
 

@@ -116,7 +116,7 @@ fn take_line(reservations: &mut Reservations, line: &str) -> Option<()> {
         "reserved" => {
             let kind = Kind::from_bits(last.parse().ok()?)?;
             let holder = kind.for_all_registrants() || reservations.is_registered(nexus);
-            reservations.reservation = Some(Reservation { kind, by: nexus }).filter(|_| holder);
+            reservations.reservation = holder.then_some(Reservation { kind, by: nexus });
         }
         _ => return None,
     }

@@ -112,7 +112,7 @@ impl LogicalUnit {
         let mut ranges = Vec::new();
         let mut sum = 0u64;
         // An incomplete descriptor at the end is ignored.
-        for descriptor in descriptors[..claimed].chunks_exact(UNMAP_DESCRIPTOR) {
+        for descriptor in descriptors[..claimed].as_chunks::<UNMAP_DESCRIPTOR>().0 {
             let lba = u64::from_be_bytes(std::array::from_fn(|index| descriptor[index]));
             let blocks = u64::from(u32::from_be_bytes(std::array::from_fn(|index| descriptor[8 + index])));
             self.check_range(lba, blocks)?;

@@ -149,7 +149,7 @@ impl AluaSession {
         let mut considered = better.connections.iter().take(if is_over { usize::MAX } else { 1 });
         let Some((portal, _)) = considered.find(|it| it.1.peer_addr().is_ok()) else {
             better.look_at = now + LOOK_EVERY;
-            self.better = Some(better).filter(|_| !is_over);
+            self.better = (!is_over).then_some(better);
             return None;
         };
         self.place.portals.prefer(self.place.vhba, *portal);

@@ -128,7 +128,7 @@ impl World {
                 assert_eq!(answers.count(), usize::from(taken));
             }
             self.rescans += reports.iter().filter(|it| matches!(it, Report::Attention(..))).count();
-            self.session = Some(session).filter(|_| !matches!(reports.last(), Some(Report::Ended(_))));
+            self.session = (!matches!(reports.last(), Some(Report::Ended(_)))).then_some(session);
         }
         logins
     }
