@@ -9,3 +9,6 @@ pub mod guest;
 pub mod nemesis;
 pub mod path_fault;
 pub mod target;
+
+// See Cargo.toml.
+use regex_syntax as _;

@@ -297,7 +297,7 @@ async fn look(machine: Machine, cluster: Cluster, state: StateView) {
     let Machine { number: director, record, bug, .. } = machine.clone();
     let (mut led, own) = (None, name(director));
     let mut said = cluster.status();
-    for number in 1_u64.. {
+    for number in 1_u64..=u64::MAX {
         tokio::time::sleep(LOOK_EVERY).await;
         let status = cluster.status();
         if bug != Some(Bug::OldShow) || number.is_multiple_of(OLD_SHOW) {

@@ -62,7 +62,7 @@ pub fn copy_as_other_build(program: &Path, copy: &Path) -> Result<String> {
     Ok(other)
 }
 
-/// Tests live one folder deeper (`deps/`) than programs.
+/// A test program is four folders deeper than the other programs, in `build/PACKAGE/HASH/out`.
 fn beside(own: &Path, name: &str) -> Option<PathBuf> {
-    own.ancestors().skip(1).take(2).map(|folder| folder.join(name)).find(|path| path.is_file())
+    own.ancestors().skip(1).take(5).map(|folder| folder.join(name)).find(|path| path.is_file())
 }

@@ -319,7 +319,7 @@ fn say_damage() {
     let usual = std::panic::take_hook();
     std::panic::set_hook(Box::new(move |panic| match damage_behind_panic() {
         Some(damage) => {
-            exit_code(Err(damage.into()));
+            _ = exit_code(Err(damage.into()));
             std::process::exit(1);
         }
         None => usual(panic),
