@@ -10,12 +10,18 @@
 #define TCP_FLAGS_OFFSET 13
 #define TCP_RST 4
 
-// The WWPN of each gated socket. An entry lasts as long as any packet of its socket does.
+struct gated {
+	__u64 wwpn;
+	// Proves that the socket's packets reach this program. A count that two CPUs lose does not matter.
+	__u64 packets;
+};
+
+// The gated sockets. An entry lasts as long as any packet of its socket does.
 struct {
 	__uint(type, BPF_MAP_TYPE_SK_STORAGE);
 	__uint(map_flags, BPF_F_NO_PREALLOC);
 	__type(key, int);
-	__type(value, __u64);
+	__type(value, struct gated);
 } sockets SEC(".maps");
 
 struct lease {
@@ -62,8 +68,11 @@ int lease_gate(struct __sk_buff *skb)
 	struct bpf_sock *socket = skb->sk;
 	if (!socket || !(socket = bpf_sk_fullsock(socket)))
 		return TC_ACT_UNSPEC;
-	__u64 *wwpn = bpf_sk_storage_get(&sockets, socket, 0, 0);
-	if (!wwpn || (socket->state != BPF_TCP_CLOSE && has_lease(*wwpn)) || is_reset(skb))
+	struct gated *gated = bpf_sk_storage_get(&sockets, socket, 0, 0);
+	if (!gated)
+		return TC_ACT_UNSPEC;
+	gated->packets++;
+	if ((socket->state != BPF_TCP_CLOSE && has_lease(gated->wwpn)) || is_reset(skb))
 		return TC_ACT_UNSPEC;
 	return TC_ACT_SHOT;
 }

@@ -86,7 +86,7 @@ pub use edge::kernel::{mac_of, port_state};
 pub use error::{EdgeError, KernelError, Problem, PublishReport, StartError};
 pub use event::{Event, Events};
 pub use filter::{Filter, RuleMatches};
-pub use kernel::{DatapathKind, LeaseGate, beacon_group, beacon_group_v6, remove_remnants, try_programs};
+pub use kernel::{DatapathKind, GateProof, LeaseGate, beacon_group, beacon_group_v6, remove_remnants, try_programs};
 pub use lease::{Grant, Lease, Pause, StallGuard};
 pub use link_speed::{DIRECTOR_MACVLANS, SERVER_MACVLANS, link_speed};
 pub use liveness::DownCause;

@@ -46,6 +46,7 @@ pub fn no_write_is_late<A>(portals: [SocketAddr; 2], start: impl FnOnce(&Lab, &D
         wait_until(WITHIN, "the gate's repair", || {
             Ok(lab.script("d1", "tc filter show dev san0 egress")?.contains("lease_gate"))
         })?;
+        an_earlier_filter_is_reported_or_overtaken(lab, &cli, &export)?;
 
         overtake_a_queued_write(lab, &export, portals[0])?;
         let before = dropped(lab)?;
@@ -59,6 +60,21 @@ pub fn no_write_is_late<A>(portals: [SocketAddr; 2], start: impl FnOnce(&Lab, &D
         without_a_gate_the_takeover_waits(lab, &cli)?;
         qemu_io(lab.namespace("s1")?, &export, &["write 0 4k"])
     })
+}
+
+/// Leaves a filter on d1 that matches all packets, with a lower priority number than the gate's usual one.
+fn an_earlier_filter_is_reported_or_overtaken(lab: &Lab, cli: &Cli, export: &str) -> Result<()> {
+    let add =
+        |priority| format!("tc filter add dev san0 egress prio {priority} protocol all u32 match u32 0 0 classid 1:4");
+    let lacks_gate = || {
+        qemu_io(lab.namespace("s1")?, export, &["read 0 4k"])?;
+        anyhow::Ok(cli.run("cluster show --output json")?.to_string().contains("NO_LEASE_GATE"))
+    };
+    // The gate may already have taken this priority, while it was missing from its usual one.
+    lab.script("d1", &format!("tc filter del dev san0 egress prio 1 || true; {}", add(1)))?;
+    wait_until(WITHIN, "the report of the bypassed gate", lacks_gate)?;
+    lab.script("d1", &format!("{}; tc filter del dev san0 egress prio 1", add(2)))?;
+    wait_until(WITHIN, "the gate to overtake the filter", || Ok(!lacks_gate()?))
 }
 
 /// Begins while d1 is paused.

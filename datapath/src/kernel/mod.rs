@@ -46,7 +46,7 @@ pub(crate) use cells::CAUSES;
 pub(crate) use cells::{Cell, Cells};
 pub(crate) use filters::KernelFilters;
 pub(crate) use flights::{KernelFlight, kernel_flights};
-pub use lease_gate::LeaseGate;
+pub use lease_gate::{GateProof, LeaseGate};
 pub use remnants::remove_remnants;
 pub(crate) use remnants::{AGENT_END, PRIORITY, agent_ends, is_silent, silence};
 pub(crate) use table::Table;

@@ -34,13 +34,29 @@ pub fn attach_classifier(
     name: &str,
     program: BorrowedFd<'_>,
 ) -> io::Result<()> {
+    attach(device, filter(device, hook, priority, priority), name, program)
+}
+
+/// Attaches the program ahead of all other filters. It replaces the one that was attached with this `handle`. Fails if
+/// a filter of another kind or protocol has the first priority.
+pub fn attach_first_classifier(
+    device: i32,
+    hook: Hook,
+    handle: u16,
+    name: &str,
+    program: BorrowedFd<'_>,
+) -> io::Result<()> {
+    attach(device, filter(device, hook, 1, handle), name, program)
+}
+
+fn attach(device: i32, mut message: Vec<u8>, name: &str, program: BorrowedFd<'_>) -> io::Result<()> {
     let mut queue = request(device, CLSACT_HANDLE, CLSACT, 0);
     attribute(&mut queue, TCA_KIND, b"clsact\0");
     match change(queue, RTM_NEWQDISC, NLM_F_CREATE | NLM_F_EXCL) {
         Err(error) if error.kind() != io::ErrorKind::AlreadyExists => return Err(error),
         _ => {}
     }
-    let (mut message, mut options) = (filter(device, hook, priority), Vec::new());
+    let mut options = Vec::new();
     attribute(&mut options, TCA_BPF_FD, &program.as_raw_fd().to_ne_bytes());
     attribute(&mut options, TCA_BPF_NAME, &[name.as_bytes(), &[0]].concat());
     attribute(&mut options, TCA_BPF_FLAGS, &DIRECT_ACTION.to_ne_bytes());
@@ -50,20 +66,19 @@ pub fn attach_classifier(
 
 /// Fails when the device has no such program.
 pub fn detach_classifier(device: i32, hook: Hook, priority: u16) -> io::Result<()> {
-    change(filter(device, hook, priority), RTM_DELTFILTER, 0)
+    change(filter(device, hook, priority, priority), RTM_DELTFILTER, 0)
 }
 
 /// False too where the device is gone, or the kernel cannot be asked.
 pub fn has_classifier(device: i32, hook: Hook, priority: u16) -> bool {
-    let mut message = filter(device, hook, priority);
+    let mut message = filter(device, hook, priority, priority);
     finish(&mut message, RTM_GETTFILTER, NLM_F_REQUEST);
     ask(&message).is_ok_and(|answer| answer.get(4..6) == Some(&RTM_NEWTFILTER.to_ne_bytes()))
 }
 
-/// The priority is the handle too.
-fn filter(device: i32, hook: Hook, priority: u16) -> Vec<u8> {
+fn filter(device: i32, hook: Hook, priority: u16, handle: u16) -> Vec<u8> {
     let protocols = u32::from((libc::ETH_P_ALL as u16).to_be());
-    let mut message = request(device, priority.into(), hook as u32, u32::from(priority) << 16 | protocols);
+    let mut message = request(device, handle.into(), hook as u32, u32::from(priority) << 16 | protocols);
     attribute(&mut message, TCA_KIND, b"bpf\0");
     message
 }

@@ -28,7 +28,7 @@ pub async fn check(core: &Core) -> Result<(), Option<Problem>> {
     let cause = match core.vhbas.sans.gate.clone() {
         Some(gate) => match tokio::task::spawn_blocking(move || gate.check(portals.iter().map(SocketAddr::ip))).await {
             Ok(Ok(())) => return Ok(()),
-            Ok(Err(error)) => format!("cannot attach it to the port of a SAN: {error}"),
+            Ok(Err(error)) => format!("it does not work on the port of a SAN: {error}"),
             Err(error) => error.to_string(),
         },
         None => "the kernel refused the eBPF program; see the start of the log".to_owned(),

@@ -4,7 +4,7 @@ use std::os::fd::{AsFd, BorrowedFd};
 use std::sync::Arc;
 
 use rand::RngExt;
-use twinrail_datapath::{LeaseGate, Nanos};
+use twinrail_datapath::{GateProof, LeaseGate, Nanos};
 use twinrail_datapath_sys::{Epoll, begin_connection, discard_on_close};
 use twinrail_proto::domain::Wwn;
 
@@ -51,6 +51,7 @@ pub struct Connection {
     engine: Engine,
     /// None: the session has ended.
     socket: Option<TcpStream>,
+    gate_proof: Option<GateProof>,
     /// Has one descriptor for the session's whole life, whatever its sockets are.
     epoll: Epoll,
     connected: bool,
@@ -74,6 +75,7 @@ impl Connection {
             engine: start(&endpoint, now),
             endpoint,
             socket: None,
+            gate_proof: None,
             epoll: Epoll::new()?,
             connected: false,
             has_heard: false,
@@ -97,7 +99,7 @@ impl Connection {
             // Writes that wait in the kernel must not come when another home has the disk.
             discard_on_close(&socket)?;
             if let Some((gate, wwpn)) = &self.endpoint.gate {
-                gate.cover(&socket, self.endpoint.portal.ip(), *wwpn)?;
+                self.gate_proof = Some(gate.cover(&socket, self.endpoint.portal.ip(), *wwpn)?);
             }
             self.epoll.add(&socket, TOKEN)?;
             Ok(socket)
@@ -109,6 +111,7 @@ impl Connection {
     }
 
     fn disconnect(&mut self) {
+        self.gate_proof = None;
         if let Some(socket) = self.socket.take() {
             // It leaves the epoll when it is closed in any case.
             let _ = self.epoll.remove(&socket);
@@ -188,6 +191,9 @@ impl Connection {
             Ok(0) => self.engine.closed(),
             Ok(count) => {
                 (self.connected, self.has_heard) = (true, true);
+                if let Some(proof) = &mut self.gate_proof {
+                    proof.on_received(socket, now);
+                }
                 self.engine.received(count, now);
                 return count == bytes && !self.engine.has_ended();
             }
