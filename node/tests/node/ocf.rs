@@ -25,6 +25,7 @@ fn run(group: &str, action: &str) -> Run {
     fs::write(root.path().join("group"), group).unwrap();
     let mut command = Command::new(WRAPPER);
     command.arg("group").current_dir(root.path()).env("OCF_ROOT", root.path()).env("TWINRAIL_PROFILE", "shop");
+    command.env("TWINRAIL_TIMEOUT_S", "300");
     match action {
         "kill" => command.arg("stop").env("TWINRAIL_KILL", "1"),
         _ => command.arg(action),
@@ -71,6 +72,13 @@ fn an_agent_gets_the_action_and_only_its_own_parameters() {
     assert_eq!(run(group, "start").calls, "a(start local 0 shop  *='x') b(start heartbeat 0 )");
     assert_eq!(run(group, "kill").calls, "b(stop heartbeat 0 ) a(stop local 0 shop  *='x')");
     assert!(run(group, "monitor").calls.ends_with("b(monitor heartbeat 10000 )"));
+}
+
+#[test]
+fn each_agent_gets_the_rest_of_the_applications_timeout() {
+    let calls = run("primitive a Fake sleep=0\nprimitive b Fake sleep=1\n", "stop").calls;
+    let seconds: Vec<u32> = calls.split(' ').map(|call| call[2..].parse().unwrap()).collect();
+    assert!(matches!(seconds[..], [first @ 200..=300, second] if second < first), "{calls}");
 }
 
 #[test]

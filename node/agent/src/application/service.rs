@@ -190,9 +190,13 @@ impl Service {
         logs::path(logs, &self.profile, action.verb())
     }
 
+    fn limit(&self, action: Action) -> Duration {
+        if action == Action::Kill { QUERY_TIMEOUT } else { self.timeouts().command }
+    }
+
     /// Returns when the action has taken too long. A start continues while the check reports that it is in progress.
     async fn timeout(&self, action: Action) -> Duration {
-        let limit = if action == Action::Kill { QUERY_TIMEOUT } else { self.timeouts().command };
+        let limit = self.limit(action);
         let mut waited = after(limit).await;
         while action == Action::Start && self.reports_starting().await {
             waited += after(limit).await;
@@ -229,7 +233,7 @@ impl Service {
         let cgroup = self.cgroup(directory).filter(|_| action == Action::Start).and_then(|cgroup| cgroup.create());
         command.args(["-c", WRAPPER]).arg(script).arg(verb).arg(cgroup.unwrap_or("/dev/null".into())).current_dir("/");
         command.envs((action == Action::Kill).then_some(("TWINRAIL_KILL", "1")));
-        command.envs(self.variables());
+        command.envs(self.variables()).env("TWINRAIL_TIMEOUT_S", self.limit(action).as_secs().to_string());
         reset_inherited_settings(command.as_std_mut());
         let ended = run(&mut command, "", self.timeout(action), output).await;
         ended.map(drop).map_err(|cause| format!("{} {cause}", script.display()))
