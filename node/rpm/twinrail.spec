@@ -62,6 +62,9 @@ fi
 %posttrans server
 if [ -d /run/systemd/system ]; then
     systemctl daemon-reload
+    for daemon in libvirtd virtqemud; do
+        systemctl is-active --quiet $daemon && systemctl reload $daemon
+    done
     systemctl try-restart twinrail-server.service || :
 fi
 

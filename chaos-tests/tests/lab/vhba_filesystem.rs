@@ -44,13 +44,27 @@ fn needs_no_disk(pid: Pid) -> Result<()> {
     Ok(())
 }
 
+const RULES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../node/samples/60-twinrail.rules");
+
 /// The sample's rule runs with a `/dev` and a `/run` of its own.
 fn has_a_link_by_id(device: &Path) -> Result<()> {
     let script = "mount -t tmpfs none /run; mkdir -p /run/udev/rules.d /run/dev; cp $0 /run/udev/rules.d; cp -a $1 /dev/null /run/dev
                   mount --bind /run/dev /dev; udevadm test /sys/block/${1#/dev/} >&2; readlink -e /dev/disk/by-id/twinrail-db-1-hba0-lun1";
-    let rules = concat!(env!("CARGO_MANIFEST_DIR"), "/../node/samples/60-twinrail.rules");
-    let target = shell::run(Command::new("unshare").args(["--mount", "sh", "-euc", script, rules]).arg(device))?;
+    let target = shell::run(Command::new("unshare").args(["--mount", "sh", "-euc", script, RULES]).arg(device))?;
     ensure!(Path::new(target.trim()) == device, "the link leads to {target}");
+    Ok(())
+}
+
+/// A rule before the sample's plays blkid.
+fn is_not_activated(device: &Path) -> Result<()> {
+    let script = r#"mount -t tmpfs none /run; mkdir -p /run/udev/rules.d /run/dev; cp $0 /run/udev/rules.d; cp -a $1 /dev/null /run/dev
+                    echo "ENV{ID_FS_TYPE}=\"$2\"" > /run/udev/rules.d/60-probe.rules
+                    mount --bind /run/dev /dev; udevadm test /sys/block/${1#/dev/} | sed -n 's/^ *ID_FS_TYPE=//p'"#;
+    for (kind, is_hidden) in [("LVM2_member", true), ("linux_raid_member", true), ("ext4", false)] {
+        let seen =
+            shell::run(Command::new("unshare").args(["--mount", "sh", "-euc", script, RULES]).arg(device).arg(kind))?;
+        ensure!(seen.starts_with(kind) && (seen.trim() != kind) == is_hidden, "later rules see {kind} as {seen}");
+    }
     Ok(())
 }
 
@@ -64,6 +78,7 @@ fn lives_through(takeovers: usize) -> Result<()> {
             needs_no_disk(storage.lab.device_daemon("s1")?.context("no process holds the disks")?)?;
         }
         has_a_link_by_id(&device)?;
+        is_not_activated(&device)?;
         let mut writer = FileWriter::start(&storage.lab, "s1", &device)?;
         writer.wait_for_files(1)?;
         for plan in series(SEED).take(takeovers) {
