@@ -153,6 +153,11 @@ impl Mounted {
             return self.fault().await.map_or(Ok(()), |_| Err(failed(cause.to_owned())));
         };
         Err(failed(match kernel_log.and_then(|log| log.messages_of(&self.kind)) {
+            Some(messages) if self.disk.read_only && messages.contains("recover") => {
+                "the file system is in use elsewhere, or was not unmounted. A read-only mount cannot replay its journal, \
+                 and would lack synced files: mount a writable snapshot without `read-only`"
+                    .to_owned()
+            }
             Some(messages) => format!("the kernel reports: {messages}"),
             None => cause,
         }))
@@ -256,18 +261,13 @@ async fn read_each(devices: &[PathBuf], timeout: Duration) -> Result<(), Problem
 }
 
 /// A read-only mount goes through a read-only loop device, because `ro` alone lets a file system replay its journal or
-/// delete orphaned files. It then mounts after a crash only if it is told to skip the recovery.
+/// delete orphaned files. The kernel then refuses a file system that needs recovery. Skipping the recovery would hide
+/// synced files.
 fn options(kind: &str, disk: &Disk) -> String {
-    let without_recovery = match kind {
-        "ext3" | "ext4" => Some("noload"),
-        "xfs" | "f2fs" | "nilfs2" => Some("norecovery"),
-        "btrfs" => Some("rescue=nologreplay"),
-        _ => None,
-    };
     let mut options = vec!["nosuid", "nodev"];
     options.extend(disk.options.iter().map(MountOption::as_str));
     if disk.read_only {
-        options.extend(["ro", "loop"].into_iter().chain(without_recovery));
+        options.extend(["ro", "loop"]);
     }
     // XFS refuses a clone beside its original. Claims already prevent two writers of one disk.
     options.extend((kind == "xfs").then_some("nouuid"));
