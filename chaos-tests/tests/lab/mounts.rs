@@ -82,11 +82,25 @@ fn a_read_only_mount_writes_nothing_and_failures_name_their_cause() -> Result<()
 
         let checksums = || shell::run(Command::new("cksum").args([&ext4, &xfs]));
         let before = checksums()?;
-        let mounts = "--mount ext4,vhba=hba0,lun=1,read-only --mount xfs,vhba=hba0,lun=2,read-only";
-        add_profile(cli, array, "backup", "disks", mounts)?;
+        add_profile(cli, array, "backup", "disks", "")?;
+        for (kind, lun) in [("ext4", 1), ("xfs", 2)] {
+            cli.run(&format!("profile update backup --mount data,vhba=hba0,lun={lun},read-only"))?;
+            cli.must_fail("profile deploy backup --server s2", "cannot replay its journal").context(kind)?;
+            cli.run("profile undeploy backup")?;
+            cli.run("profile update backup --remove-mount data")?;
+        }
+        ensure!(checksums()? == before, "a refused read-only mount wrote to its disk");
+
+        on_host("e2fsck -y -E journal_only $0 || test $? = 1", &ext4)?;
+        let before = checksums()?;
+        cli.run("profile update backup --mount ext4,vhba=hba0,lun=1,read-only")?;
         cli.run("profile deploy backup --server s2")?;
         let read = lab.script("s2", &format!("cat {}/s2/mnt/backup/ext4/file", lab.run_dir().display()))?;
-        ensure!(read == "kept\n", "read {read:?}");
+        ensure!(
+            read == "kept
+",
+            "read {read:?}"
+        );
         cli.run("profile undeploy backup")?;
         ensure!(checksums()? == before, "a read-only mount wrote to its disk");
 
@@ -102,7 +116,7 @@ fn a_read_only_mount_writes_nothing_and_failures_name_their_cause() -> Result<()
 /// `systemctl` is a script here. The package test shuts down a real systemd.
 #[test]
 fn a_disk_fails_over_while_its_server_shuts_down() -> Result<()> {
-    for_sites(1, |lab, cli, array| {
+    for_sites(2, |lab, cli, array| {
         let systemctl = lab.run_dir().join("systemctl");
         std::fs::write(&systemctl, "#!/bin/sh\necho '104 shutdown.target start waiting'\n")?;
         std::fs::set_permissions(&systemctl, PermissionsExt::from_mode(0o755))?;
@@ -126,7 +140,19 @@ fn a_disk_fails_over_while_its_server_shuts_down() -> Result<()> {
         std::fs::remove_file(hold)?;
         ensure!(lab.wait_for_end("s1", WITHIN)?.success(), "the agent failed");
         ensure!(on_host("debugfs -R 'cat last' $0", &site.medium)? == "closed\n", "a closed file was lost");
-        site.check_disk()
+        site.check_disk()?;
+
+        // The directors know that the server has shut down, but not that one is off whose power was cut.
+        lab.power_cut("s1")?;
+        let cli = lab.any_cli()?;
+        cli.run("profile move shop --to s2")?;
+        lab.power_cut("s2")?;
+        cli.run("profile undeploy shop --no-wait")?;
+        cli.wait_until("profile show shop", WITHIN, |it| {
+            it["binding"]["blockers"].to_string().contains("confirm-off s2")
+        })?;
+        cli.run("server confirm-off s2")?;
+        cli.wait_until("profile show shop", WITHIN, |it| it["binding"].is_null()).map(drop)
     })
 }
 

@@ -248,10 +248,13 @@ impl Applications {
         if status.assigned {
             self.supervise(status);
         }
+        let has_departed = || self.are_all(&[State::Stopped, State::Failed]);
         // Without an assignment no disk can fail over, so `server leave` may as well do the work.
-        if *self.shared.shutdown.borrow() == Shutdown::Requested && (!status.assigned || self.have_departed()) {
+        if *self.shared.shutdown.borrow() == Shutdown::Requested && (!status.assigned || has_departed()) {
             let luns = status.adapters.iter().flat_map(|adapter| &adapter.luns).filter(|lun| !lun.device.is_empty());
-            self.shared.shutdown.send_replace(Shutdown::Departed(luns.map(|lun| lun.device.clone().into()).collect()));
+            let devices = luns.map(|lun| lun.device.clone().into()).collect();
+            let has_stopped_all = status.assigned && self.are_all(&[State::Stopped]);
+            self.shared.shutdown.send_replace(Shutdown::Departed { devices, has_stopped_all });
         }
     }
 
@@ -284,14 +287,18 @@ impl Applications {
         Wanted::Here(Box::new(Situation { plan, devices, granted, outages, awaited }))
     }
 
+    pub fn has_shut_down(&self) -> bool {
+        *self.shared.shutdown.borrow() == Shutdown::Complete
+    }
+
     fn is_shutting_down(&self) -> bool {
         *self.shared.shutdown.borrow() != Shutdown::NotRequested
     }
 
-    fn have_departed(&self) -> bool {
+    fn are_all(&self, states: &[State]) -> bool {
         self.supervised.keys().all(|profile| {
             let state = self.plans.get(profile).map(|assigned| self.reported(profile, assigned).state());
-            matches!(state, Some(State::Stopped | State::Failed))
+            state.is_some_and(|state| states.contains(&state))
         })
     }
 

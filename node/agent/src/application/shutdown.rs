@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::join_all;
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 use twinrail_common::process::signals;
 use twinrail_common::process::systemd;
 
@@ -16,6 +16,8 @@ use crate::vhba::usage;
 
 /// As for `twinrail-devices.service`, which does the rest afterwards.
 const TIMEOUT: Duration = Duration::from_secs(600);
+/// The time for the last report to reach the directors.
+const REPORTS_WITHIN: Duration = Duration::from_millis(200);
 
 #[derive(Clone, Debug, Default, PartialEq)]
 pub enum Shutdown {
@@ -24,7 +26,9 @@ pub enum Shutdown {
     /// The applications are to stop and unmount.
     Requested,
     /// Each has done so, or has failed to. These are the server's block devices.
-    Departed(Vec<PathBuf>),
+    Departed { devices: Vec<PathBuf>, has_stopped_all: bool },
+    /// No service runs, and all data is written. The directors may move the profiles once the server is silent.
+    Complete,
 }
 
 /// Returns the name of the signal when the agent is to exit.
@@ -47,16 +51,20 @@ async fn leave(shared: &Shared) {
     shared.news.notify_one();
     let mut shutdown = shared.shutdown.subscribe();
     let departed = shutdown.wait_for(|state| *state != Shutdown::Requested).await.map(|state| state.clone());
-    let Ok(Shutdown::Departed(devices)) = departed else { return };
+    let Ok(Shutdown::Departed { devices, has_stopped_all }) = departed else { return };
     // This covers raw disks, file systems that were mounted by hand, and those whose service did not stop.
     let flush = |device: PathBuf| {
         tokio::task::spawn_blocking(move || {
-            if let Err(error) = usage::flush_for_removal(&device) {
-                tracing::error!(?device, %error, "cannot flush a disk");
-            }
+            let flushed = usage::flush_for_removal(&device);
+            flushed.inspect_err(|error| tracing::error!(?device, %error, "cannot flush a disk")).is_ok()
         })
     };
-    join_all(devices.into_iter().map(flush)).await;
+    let flushed = join_all(devices.into_iter().map(flush)).await;
+    if has_stopped_all && flushed.iter().all(|result| matches!(result, Ok(true))) {
+        shared.shutdown.send_replace(Shutdown::Complete);
+        shared.news.notify_one();
+        sleep(REPORTS_WITHIN).await;
+    }
 }
 
 /// Whether systemd's jobs show a shutdown, or a stop of the agent's unit, after which the disks are removed.

@@ -90,6 +90,7 @@ impl Runner {
             memory_bytes: Some(total_memory().saturating_sub(self.reserved_memory.bytes())),
             ca_progress: self.keys.ca_progress().filter(|_| self.daemon.has_followed_orders()),
             rail_mbps: self.rail_speeds.slower(),
+            has_shut_down: self.applications.has_shut_down(),
         }
     }
 

@@ -44,9 +44,9 @@ pub enum ServerCommand {
     Refill(Refill),
     /// Confirm that a silent server is powered off.
     ///
-    /// Its profiles can then leave without waiting for the quorum grace of an unreachable director. Check the machine
-    /// first: if it is only cut off, a profile can run on two servers. The confirmation is audited, and ends when the
-    /// server returns.
+    /// Its profiles with disks or services can then leave, and do not wait for the quorum grace of an unreachable
+    /// director. Check the machine first: if it is only cut off, its unwritten data is lost, and a profile can run on
+    /// two servers. The confirmation is audited, and ends when the server returns.
     ConfirmOff {
         /// Name of the server.
         name: String,

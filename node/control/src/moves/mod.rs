@@ -7,6 +7,7 @@
 //! The stage of a move is replicated, so a new leader continues where the previous one stopped. Only the switch of a
 //! live move is requested by any director, because the target may have no path to the leader.
 
+pub mod silence;
 pub mod table;
 #[cfg(test)]
 mod tests;

@@ -62,8 +62,8 @@ pub enum Application {
     Failed(Vec<PhaseTime>, MoveProblem),
     /// The server may be running, but its agent does not answer.
     Unreachable,
-    /// The server has been silent for long enough to be considered off.
-    ServerOff,
+    /// The server has been silent for seconds. The check of a release decides whether it is [off](super::silence).
+    ServerSilent,
     /// The agent runs version 0.1 or 0.2.
     Unsupported,
 }
@@ -157,7 +157,7 @@ fn after_stop(profile: &Versioned<Profile>, release: &PendingRelease, findings: 
         Some(Application::Failed(steps, problem)) if !release.force => return finish(profile, steps, Some(problem)),
         Some(Application::Stopped(steps) | Application::Failed(steps, _)) => (steps, true),
         Some(Application::Unreachable) if !release.force => return None,
-        Some(Application::Unreachable | Application::ServerOff | Application::Unsupported) => (Vec::new(), false),
+        Some(Application::Unreachable | Application::ServerSilent | Application::Unsupported) => (Vec::new(), false),
     };
     match findings.check.clone() {
         None => Some(Action::CheckRelease { stopped }),
@@ -183,7 +183,7 @@ fn after_start(profile: &Versioned<Profile>, record: &ProfileMove, findings: &Fi
         Some(Application::Stopped(steps)) if profile.value.is_stopped() => finish(profile, steps, None),
         Some(Application::Busy | Application::Stopped(_) | Application::Unreachable) => None,
         Some(Application::Running(steps)) => finish(profile, steps, None),
-        Some(Application::ServerOff) => cannot_start("REASON_SERVER_OFFLINE", "is offline"),
+        Some(Application::ServerSilent) => cannot_start("REASON_SERVER_OFFLINE", "is offline"),
         Some(Application::Unsupported) => cannot_start("REASON_APPLICATION_UNKNOWN", "runs a version before 0.3"),
         Some(Application::Failed(steps, problem)) => {
             // The state machine rejects a return if the old server has no room any more.

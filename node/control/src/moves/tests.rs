@@ -118,7 +118,7 @@ const BUSY: Answer = Answer::Application(Application::Busy);
 const RUNNING: Answer = Answer::Application(Application::Running(Vec::new()));
 const STOPPED: Answer = Answer::Application(Application::Stopped(Vec::new()));
 const UNREACHABLE: Answer = Answer::Application(Application::Unreachable);
-const OFF: Answer = Answer::Application(Application::ServerOff);
+const OFF: Answer = Answer::Application(Application::ServerSilent);
 
 #[test]
 fn a_pending_move_begins_when_its_check_passes() {

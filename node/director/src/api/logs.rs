@@ -67,7 +67,7 @@ async fn ask(api: &Api, server: &Name, query: LogQuery) -> LogExcerpt {
     let problem = match answer.contact() {
         Contact::Inspected | Contact::OldAgent => "the agent is older than 0.5; read the log on the server",
         Contact::NoAnswer => "the agent does not answer",
-        Contact::Off | Contact::Recent => "the server is offline, or its agent is not attached",
+        Contact::Silent | Contact::Recent => "the server is offline, or its agent is not attached",
     };
     answer.log.unwrap_or_else(|| LogExcerpt { position, problem: problem.to_owned(), ..LogExcerpt::default() })
 }

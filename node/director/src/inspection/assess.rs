@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use futures::future::join_all;
 use tokio::time::{Instant, timeout_at};
+use twinrail_control::moves::silence::is_off;
 use twinrail_proto::domain::{AdapterId, AdapterKind, Name, ResourceKey, ResourceKind};
 use twinrail_proto::grpc::convert::{adapter_name, resource_name};
 use twinrail_proto::grpc::internal::v1::inspect_server_response::Contact;
@@ -12,6 +13,7 @@ use twinrail_proto::grpc::v1::{Disruption, Reason};
 
 use super::dependencies;
 use super::impact::{Impact, Move, OnServer, Stop, deployed};
+use super::inspect::signs_in;
 use super::ports::describe_fault;
 use crate::calls::cluster::Cluster;
 use crate::servers::recovery::not_apart;
@@ -46,7 +48,8 @@ impl Cluster {
         all
     }
 
-    /// Nothing runs on a server that is off, so nothing is disrupted there.
+    /// Nothing runs on a server that is off, so nothing is disrupted there. One that is only silent keeps its disks and
+    /// services.
     async fn assess_server(&self, server: &Name, impact: &OnServer, mode: Mode) -> Vec<Disruption> {
         let Mode { flush, force, deadline } = mode;
         let before_stop = impact.stops_first.is_some();
@@ -65,15 +68,21 @@ impl Cluster {
                 .retain(|it| !matches!(it.reason(), Reason::DiskMounted | Reason::DiskInUse | Reason::VmRunning));
         }
         let vhbas = || impact.disks.iter().map(|it| AdapterId(it.adapter));
+        let may_lose_data = before_stop || !impact.disks.is_empty();
+        let is_off = is_off(&self.core().state.read(), server, signs_in(&answer));
+        let may_be_cut_off = format!(
+            "the server is silent, but may be running; if it is powered off, run `twinrail server confirm-off {server}`"
+        );
         let (unknown, blocking) = match answer.contact() {
             Contact::Inspected => (None, false),
             Contact::OldAgent => (Some("the agent runs version 0.1 or 0.2"), false),
             Contact::NoAnswer => (Some("the agent does not answer"), true),
             Contact::Recent => (Some("the agent is not attached, but the server may be running"), true),
-            Contact::Off if self.has_connected_disks(vhbas()).await => {
+            Contact::Silent if self.has_connected_disks(vhbas()).await => {
                 (Some("the agent is not running, but the disks are still connected"), true)
             }
-            Contact::Off => return Vec::new(),
+            Contact::Silent if may_lose_data && !is_off => (Some(may_be_cut_off.as_str()), true),
+            Contact::Silent => return Vec::new(),
         };
         let mut all = Vec::new();
         for (profile, text) in &impact.applications {

@@ -8,7 +8,9 @@ use tonic::{Request, Response, Status};
 use twinrail_common::clock;
 use twinrail_common::link::LONGEST_RETRY;
 use twinrail_control::moves::HEARS_ALL_WITHIN;
+use twinrail_control::moves::silence::LastSigns;
 use twinrail_datapath::Cause;
+use twinrail_failover::Moment;
 use twinrail_proto::domain::{AdapterId, Name, UplinkState};
 use twinrail_proto::grpc::internal::v1::inspect_server_response::Contact;
 use twinrail_proto::grpc::internal::v1::inspection_service_client::InspectionServiceClient;
@@ -23,9 +25,9 @@ use crate::calls::cluster::Cluster;
 use crate::core::{Core, SharedCore};
 use crate::serving::filters::Filters;
 
-/// A server that has been silent for this long is considered off. An agent restarts in a fraction of it.
-const OFF_AFTER: Duration = Duration::from_secs(3);
-// An agent must get two attempts to attach before its server is considered off.
+/// A server that has not been heard for this long counts as silent. An agent restarts in a fraction of it.
+const SILENT_AFTER: Duration = Duration::from_secs(3);
+// An agent must get two attempts to attach before its server counts as silent.
 const _: () = assert!(HEARS_ALL_WITHIN.as_millis() >= 2 * LONGEST_RETRY.as_millis());
 /// Longer than an agent takes for the slowest inspection.
 const AGENT_TIMEOUT: Duration = Duration::from_secs(4);
@@ -34,10 +36,12 @@ pub(super) const DIRECTOR_TIMEOUT: Duration = Duration::from_secs(2);
 const CHECK_SILENCE_EVERY: Duration = Duration::from_millis(100);
 
 impl Cluster {
-    /// Asks the server's agent, through another director if it is not attached to this one.
+    /// Asks the server's agent, through another director if it is not attached to this one. The answer has the
+    /// newest signs of all directors that were asked.
     pub(crate) async fn inspect(&self, server: &Name, inspection: Inspection) -> InspectServerResponse {
         let core = self.core();
         let mut best = core.inspect(server, inspection.clone()).await;
+        let mut signs = signs_in(&best);
         let others: Vec<Name> = core.state.read().directors().keys().filter(|it| **it != core.own).cloned().collect();
         let request = InspectServerRequest { server: server.to_string(), inspection: Some(inspection) };
         for director in others {
@@ -46,9 +50,10 @@ impl Cluster {
             }
             let call = |mut client: Client, request| async move { client.inspect_server(request).await };
             let answer = self.ask(&director, AGENT_TIMEOUT + DIRECTOR_TIMEOUT, &request, call).await;
+            signs = answer.iter().map(signs_in).fold(signs, LastSigns::merge);
             best = answer.filter(|it| it.contact() > best.contact()).unwrap_or(best);
         }
-        best
+        InspectServerResponse { silent_ms: signs.heard.map(age_ms), shut_down_ms: signs.shut_down.map(age_ms), ..best }
     }
 
     /// The state of a network device on a director. None: it cannot be determined.
@@ -87,6 +92,18 @@ impl Cluster {
 
 type Client = InspectionServiceClient<Channel>;
 
+fn age_ms(moment: Moment) -> u64 {
+    clock::now().since(moment).as_millis() as u64
+}
+
+/// For an answer that has just arrived.
+pub(super) fn signs_in(answer: &InspectServerResponse) -> LastSigns {
+    let moment = |ms: u64| Moment::from_nanos(clock::now().as_nanos().saturating_sub(ms.saturating_mul(1_000_000)));
+    // The order of two times before this machine's boot is lost, so such a shutdown does not count.
+    let shut_down = answer.shut_down_ms.map(moment).filter(|moment| *moment > Moment::default());
+    LastSigns { heard: answer.silent_ms.map(moment), shut_down }
+}
+
 impl Core {
     async fn inspect(&self, server: &Name, inspection: Inspection) -> InspectServerResponse {
         let falls_silent = async {
@@ -101,16 +118,18 @@ impl Core {
         };
         let (contact, InspectionResult { findings, applications, log, .. }) = match result {
             Ok(result) => (Contact::Inspected, result),
-            Err(Contact::Recent) if self.is_off(server) => (Contact::Off, InspectionResult::default()),
+            Err(Contact::Recent) if self.is_silent(server) => (Contact::Silent, InspectionResult::default()),
             Err(contact) => (contact, InspectionResult::default()),
         };
-        InspectServerResponse { contact: contact.into(), findings, applications, log }
+        let silent_ms = self.silence_of(server).map(|silence| silence.as_millis() as u64);
+        let shut_down_ms = self.agents.shut_down_at(server).map(age_ms);
+        InspectServerResponse { contact: contact.into(), findings, applications, log, silent_ms, shut_down_ms }
     }
 
-    fn is_off(&self, server: &Name) -> bool {
+    fn is_silent(&self, server: &Name) -> bool {
         let is_unclaimed = self.state.read().servers().get(server).is_none_or(|it| it.value.machine_id.is_none());
         let never_heard = || clock::now().since(self.started) >= HEARS_ALL_WITHIN;
-        is_unclaimed || self.silence_of(server).map_or_else(never_heard, |it| it >= OFF_AFTER)
+        is_unclaimed || self.silence_of(server).map_or_else(never_heard, |it| it >= SILENT_AFTER)
     }
 
     fn count_drops(&self, adapter: AdapterId) -> CountDropsResponse {

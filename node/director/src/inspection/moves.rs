@@ -65,8 +65,8 @@ async fn application(cluster: &Cluster, profile: &Versioned<Profile>) -> Applica
     let server = &profile.value.binding.as_ref().expect("a moving profile is bound").server;
     let answer = cluster.inspect(server, Inspection::default()).await;
     match answer.contact() {
-        Contact::Off if is_booting(cluster, &profile.value, server) => return Application::Unreachable,
-        Contact::Off => return Application::ServerOff,
+        Contact::Silent if is_booting(cluster, &profile.value, server) => return Application::Unreachable,
+        Contact::Silent => return Application::ServerSilent,
         Contact::OldAgent => return Application::Unsupported,
         Contact::Recent | Contact::NoAnswer => return Application::Unreachable,
         Contact::Inspected => {}

@@ -7,8 +7,10 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use parking_lot::Mutex;
 use tokio::sync::{Notify, mpsc, oneshot};
 use tonic::Status;
+use twinrail_common::clock;
 use twinrail_common::status::reason::{problem, reason_of};
 use twinrail_control::ServerPath;
+use twinrail_failover::Moment;
 use twinrail_failover::spares::{Defined, Offer};
 use twinrail_proto::domain::{AdapterId, CaStep, Epoch, Grade, Name, Prepared, Rail, Revision};
 use twinrail_proto::grpc::convert::read_path_grades;
@@ -33,6 +35,8 @@ pub struct AgentHub {
     agents: Mutex<BTreeMap<Name, Attached>>,
     sessions: AtomicU64,
     inspections: AtomicU64,
+    /// When each server reported a shutdown, until an agent of it attaches again.
+    shutdowns: Mutex<BTreeMap<Name, Moment>>,
     /// The dependencies that were running at the last check. Assignments use this, so that no change goes unsent.
     pub(super) running_dependencies: Mutex<BTreeSet<Name>>,
 }
@@ -111,6 +115,10 @@ impl AgentHub {
 
     pub fn attached(&self, server: &Name) -> bool {
         self.agents.lock().contains_key(server)
+    }
+
+    pub fn shut_down_at(&self, server: &Name) -> Option<Moment> {
+        self.shutdowns.lock().get(server).copied()
     }
 
     /// Whether the server's agent is attached without a certificate.
@@ -288,6 +296,7 @@ impl AgentHub {
         let mut agents = self.agents.lock();
         let (session, wake) = (self.sessions.fetch_add(1, Ordering::Relaxed), Arc::new(Notify::new()));
         wake.notify_one();
+        self.shutdowns.lock().remove(server);
         agents.insert(server.clone(), Attached { session, wake: wake.clone(), outgoing, ..Attached::default() });
         (session, wake)
     }
@@ -316,6 +325,9 @@ impl AgentHub {
     /// Each report is complete: a device that it does not name is not there.
     pub(super) fn on_devices(&self, server: &Name, session: u64, report: DeviceReport) {
         self.update(server, session, |agent| {
+            if report.has_shut_down {
+                self.shutdowns.lock().insert(server.clone(), clock::now());
+            }
             (agent.devices, agent.vhbas, agent.carriers) = Default::default();
             agent.applications = report.applications;
             // An agent that reports its memory always lists its applications, even after the last one was removed.

@@ -4,8 +4,9 @@
 use std::collections::BTreeMap;
 
 use twinrail_control::Event as ControlEvent;
+use twinrail_control::moves::silence::{self, LastSigns};
 use twinrail_control::moves::{self, Action, Answer, Application, Check, Task};
-use twinrail_proto::domain::{MoveProblem, Name, PendingRelease, Profile, Rail};
+use twinrail_proto::domain::{Binding, MoveProblem, Name, PendingRelease, Profile, Rail};
 use twinrail_raft_store::state::{MoveStep, Operation};
 
 use super::Director;
@@ -19,7 +20,7 @@ use crate::sim::queue::{MILLI, Nanos, SECOND};
 use crate::sim::rng::{Rng, Stream};
 
 /// A server that has been silent for this long is considered off.
-const OFF_AFTER: Nanos = 3 * SECOND;
+const SILENT_AFTER: Nanos = 3 * SECOND;
 /// For an agent's answer, and for a commit.
 const TIMEOUT: Nanos = SECOND;
 const LONGEST_CHECK: Nanos = 150 * MILLI;
@@ -143,12 +144,15 @@ impl Director {
     fn final_answer(&mut self, task: &Task, ctx: &mut Context) -> Answer {
         let profile = &task.profile.value;
         let binding = profile.binding.as_ref().expect("a moving profile is bound");
-        let is_off = self.is_off(server_of(profile, ctx), ctx);
-        if is_off && let Some(since) = binding.since {
+        if self.is_off(profile, ctx)
+            && let Some(since) = binding.since
+        {
             ctx.observe(&Observation::ConsideredOff { profile: &profile.name, since });
         }
         match &task.action {
-            Action::AskApplication if is_off => Answer::Application(Application::ServerOff),
+            Action::AskApplication if self.is_silent(server_of(profile, ctx), ctx) => {
+                Answer::Application(Application::ServerSilent)
+            }
             Action::AskApplication => Answer::Application(Application::Unreachable),
             Action::CheckRelease { .. } => {
                 let release = binding.pending.as_ref().expect("a release is checked");
@@ -167,7 +171,10 @@ impl Director {
         match release.to.as_ref().map(|target| self.check_target(target, ctx)) {
             _ if release.force => Check::Passed,
             Some(blocked @ Check::Blocked(_)) => blocked,
-            _ if self.is_attached(source) || self.is_off(source, ctx) => Check::Passed,
+            _ if self.is_attached(source) || self.is_off(profile, ctx) => Check::Passed,
+            _ if self.is_silent(source, ctx) && profile.vhbas.is_empty() && !profile.application.needs_stop() => {
+                Check::Passed
+            }
             _ => Check::Undecided,
         }
     }
@@ -177,9 +184,15 @@ impl Director {
         if is_attached { Check::Passed } else { blocked("REASON_SERVER_OFFLINE") }
     }
 
-    fn is_off(&self, server: u8, ctx: &Context) -> bool {
+    /// Whether the profile's server is off. A simulated server never shuts down in order.
+    fn is_off(&self, profile: &Profile, ctx: &Context) -> bool {
+        let is_known = |binding: &Binding| silence::is_off(&self.state, &binding.server, LastSigns::default());
+        self.is_silent(server_of(profile, ctx), ctx) && profile.binding.as_ref().is_some_and(is_known)
+    }
+
+    fn is_silent(&self, server: u8, ctx: &Context) -> bool {
         let paths = Rail::ALL.map(|rail| ctx.network.perceives(self.node(), Node::Server(server), rail, ctx.now));
-        paths.iter().all(|&(up, since)| !up && ctx.now >= since + OFF_AFTER)
+        paths.iter().all(|&(up, since)| !up && ctx.now >= since + SILENT_AFTER)
     }
 }
 

@@ -1,6 +1,6 @@
 //! A service runs on at most one server: once it has run on a new server, it runs on no earlier one.
 //!
-//! A service without a permit is exempt on a server from which its move was forced, or that was considered off when an
+//! A service without a permit is exempt on a server from which its move was forced, or that was confirmed off when an
 //! operator moved it. A return after a failed start counts as forced, and so does the replacement of a machine.
 
 use std::collections::{BTreeMap, BTreeSet};
