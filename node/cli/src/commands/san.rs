@@ -20,7 +20,7 @@ use crate::failure::Failure;
 use crate::output::{Readable, table};
 use crate::session::Session;
 use crate::spec::{Words, by_name, not_both, take_away};
-use crate::text::{NOTHING, age, format_bytes, or_nothing, parse_bytes, short, uplinks_text, yes};
+use crate::text::{NOTHING, age, format_bytes, or_nothing, parse_bytes, short, uplinks_text};
 
 #[derive(Subcommand, Debug)]
 #[expect(clippy::large_enum_variant, reason = "a process has one")]
@@ -99,10 +99,10 @@ pub struct SanSettings {
     initiator_prefix: Option<String>,
     #[command(flatten)]
     chap: Box<ChapSettings>,
-    /// iSCSI: protect headers with a CRC32C digest.
+    /// iSCSI: require a CRC32C digest for headers. Otherwise the array chooses.
     #[arg(long, value_name = "BOOL")]
     header_digest: Option<bool>,
-    /// iSCSI: protect data with a CRC32C digest.
+    /// iSCSI: require a CRC32C digest for data. Otherwise the array chooses.
     #[arg(long, value_name = "BOOL")]
     data_digest: Option<bool>,
     /// File-backed SAN: define a disk, such as root,size=10GiB or root,size=10GiB,block=4096 (repeatable).
@@ -239,7 +239,8 @@ impl Readable for v1::San {
         if !is_fibre_channel(self) {
             facts.push(("CHAP user", or_nothing(self.chap.as_ref().map_or("", |it| &it.user))));
             facts.extend(self.target_chap.as_ref().map(|it| ("array's CHAP user", it.user.clone())));
-            facts.extend([("header digest", yes(self.header_digest)), ("data digest", yes(self.data_digest))]);
+            let digest = |is_required| if is_required { "required" } else { "offered" }.to_owned();
+            facts.extend([("header digest", digest(self.header_digest)), ("data digest", digest(self.data_digest))]);
         }
         facts.extend(
             (!self.allowed_wwn_pools.is_empty()).then(|| ("allowed WWN pools", pools_text(&self.allowed_wwn_pools))),

@@ -242,7 +242,7 @@ pub(super) fn iscsi(
     portals: Portals,
     vhba_chap: VhbaChap,
 ) -> IscsiSan {
-    let digest = |wanted| if wanted { DigestOffer::Require } else { DigestOffer::Never };
+    let digest = |wanted| if wanted { DigestOffer::Require } else { DigestOffer::Prefer };
     let (header_digest, data_digest) = (digest(login.digests.header), digest(login.digests.data));
     IscsiSan {
         addresses: port.portals.clone(),
