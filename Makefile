@@ -36,6 +36,7 @@ help:
 	@echo 'make chaos           inject faults into real processes and write a report; MINUTES=10 SEED=1 FAULTS=pause,drain ROUNDS=20'
 	@echo 'make chaos SOAK=1    run for an hour, and check that memory, descriptors, threads and disk use stay flat'
 	@echo 'make chaos POSTGRESQL=1   check that a PostgreSQL database on a profile recovers from each fault'
+	@echo 'make chaos OPERATOR=all   let a random operator issue commands between the faults, and check that no file is lost'
 	@echo 'make chaos GRACE=1   inject the faults into a cluster with a quorum grace'
 	@echo 'make chaos INTERFACE=loop-device   check the disk through a block device instead of NBD; also for vhba-check'
 	@echo 'make scale           compare failovers with 4 and SERVERS=300 servers; VNICS=2 VHBAS=1 CUTS=5 QUIET=60 HELLO=10'
@@ -149,7 +150,7 @@ vhba-check: release
 chaos: release
 	@$(if $(POSTGRESQL),$(DEPS) postgresql)
 	@target/release/chaos $(if $(POSTGRESQL),--postgresql) $(if $(COMPACT),--compact) $(if $(GRACE),--grace) \
-		$(INTERFACE:%=--interface %) \
+		$(INTERFACE:%=--interface %) $(OPERATOR:%=--operator %) \
 		$(if $(SCHEDULE)$(ROUNDS),,--minutes $(or $(MINUTES),$(if $(SOAK),60,10))) $(if $(ROUNDS),--rounds $(ROUNDS)) \
 		$(if $(SEED),--seed $(SEED)) $(if $(FAULTS),--faults $(FAULTS)) $(if $(INVARIANTS),--invariants $(INVARIANTS)) \
 		$(if $(DIRECTORS),--directors $(DIRECTORS)) $(if $(SOAK),--soak) $(if $(USER_SPACE),--user-space) \

@@ -4,9 +4,10 @@ use std::process::ExitCode;
 
 use anyhow::Result;
 use clap::Parser;
+use twinrail_chaos_tests::nemesis::operator;
 use twinrail_chaos_tests::nemesis::options::{self, Options};
 use twinrail_chaos_tests::nemesis::run::{self, Outcome};
-use twinrail_lab::remnants;
+use twinrail_lab::{interrupt, remnants};
 
 /// As shells tell the end by SIGINT.
 const INTERRUPTED: u8 = 130;
@@ -27,19 +28,25 @@ fn main() -> ExitCode {
         options::list();
         return ExitCode::SUCCESS;
     }
-    match chaos(&options, beside_others) {
-        Ok(outcome) if !outcome.is_clean() => ExitCode::FAILURE,
-        Ok(Outcome { interrupted: true, .. }) => INTERRUPTED.into(),
-        Ok(_) => ExitCode::SUCCESS,
-        Err(error) => {
-            eprintln!("error: {error:#}");
-            ExitCode::FAILURE
-        }
-    }
+    chaos(&options, beside_others).unwrap_or_else(|error| {
+        eprintln!("error: {error:#}");
+        ExitCode::FAILURE
+    })
 }
 
-fn chaos(options: &Options, beside_others: bool) -> Result<Outcome> {
+fn chaos(options: &Options, beside_others: bool) -> Result<ExitCode> {
+    let reserve = if beside_others { remnants::place } else { remnants::turn };
+    if let Some(commands) = &options.operator {
+        let plan = options.operator_plan(commands)?;
+        let _turn = reserve()?;
+        println!("all {} files are intact", operator::run(&plan)?);
+        return Ok(if interrupt::was_told() { INTERRUPTED.into() } else { ExitCode::SUCCESS });
+    }
     let plan = options.plan()?;
-    let _turn = if beside_others { remnants::place()? } else { remnants::turn()? };
-    run::run(&plan)
+    let _turn = reserve()?;
+    Ok(match run::run(&plan)? {
+        outcome if !outcome.is_clean() => ExitCode::FAILURE,
+        Outcome { interrupted: true, .. } => INTERRUPTED.into(),
+        _ => ExitCode::SUCCESS,
+    })
 }

@@ -16,6 +16,7 @@
 //! interrupted or aborts still judges its observations and writes its report.
 //!
 //! With `--postgresql`, a [`database`] replaces these clients and observers, and has its own faults and invariants.
+//! `--operator` selects the random [`operator`] instead.
 
 mod bystanders;
 pub mod clients;
@@ -25,6 +26,7 @@ pub mod faults;
 pub mod gaps;
 pub mod invariants;
 pub mod observation;
+pub mod operator;
 pub mod options;
 pub mod pager;
 pub mod problems;

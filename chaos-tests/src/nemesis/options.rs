@@ -9,8 +9,9 @@ use twinrail_lab::storage::Interface;
 
 use super::faults::{self, Fault};
 use super::invariants::{self, Invariant};
-use super::report;
+use super::operator::steps::{COMMANDS, FAULTS, select};
 use super::schedule::{self, Step};
+use super::{operator, report};
 
 pub const USUAL_DIRECTORS: u8 = 3;
 const LONGEST_RUN: f64 = 24.0 * 60.0;
@@ -67,6 +68,17 @@ pub struct Options {
     /// Give all profiles a quorum grace, so that traffic must continue without a majority.
     #[arg(long, conflicts_with_all = ["old_binary", "postgresql"])]
     pub grace: bool,
+    /// Let a random operator issue these commands, or all, between the faults, and check that no file is lost.
+    #[arg(
+        long,
+        num_args = 0..=1,
+        value_delimiter = ',',
+        value_name = "COMMAND",
+        conflicts_with_all = [
+            "directors", "invariants", "schedule", "old_binary", "report", "soak", "user_space", "interface", "postgresql", "grace",
+        ],
+    )]
+    pub operator: Option<Vec<String>>,
     /// List the faults and invariants, and exit.
     #[arg(long)]
     pub list: bool,
@@ -116,13 +128,9 @@ impl Options {
         if let Some(path) = &self.old_binary {
             ensure!(path.is_file(), "--old-binary {}: no such file", path.display());
         }
-        let seed = self.seed.unwrap_or_else(|| rand::random::<u32>().into());
+        let seed = self.seed();
         let steps = self.schedule.as_ref().map(|path| self.read(path)).transpose()?;
-        let length = match (&steps, self.rounds, self.minutes) {
-            (Some(steps), ..) => Length::Rounds(steps.len()),
-            (None, Some(rounds), _) => Length::Rounds(rounds as usize),
-            (None, None, minutes) => Length::Time(Duration::from_secs_f64(60.0 * minutes.unwrap_or(1.0))),
-        };
+        let length = steps.as_ref().map_or_else(|| self.length(), |steps| Length::Rounds(steps.len()));
         let report = self.report.clone().unwrap_or_else(|| PathBuf::from(format!("{FOLDER}/seed-{seed}.html")));
         let (faults, mut invariants) = (self.faults()?, self.invariants()?);
         invariants.extend(self.soak.then_some(invariants::FLAT_RESOURCES));
@@ -147,6 +155,20 @@ impl Options {
             report,
             fault_words,
         })
+    }
+
+    pub fn operator_plan(&self, commands: &[String]) -> Result<operator::Plan> {
+        let (commands, faults) = (select(&COMMANDS, commands)?, select(&FAULTS, &self.faults)?);
+        Ok(operator::Plan { seed: self.seed(), length: self.length(), commands, faults })
+    }
+
+    fn seed(&self) -> u64 {
+        self.seed.unwrap_or_else(|| rand::random::<u32>().into())
+    }
+
+    fn length(&self) -> Length {
+        let time = Length::Time(Duration::from_secs_f64(60.0 * self.minutes.unwrap_or(1.0)));
+        self.rounds.map_or(time, |rounds| Length::Rounds(rounds as usize))
     }
 
     fn faults(&self) -> Result<Vec<Fault>> {
@@ -220,4 +242,8 @@ pub fn list() {
         .iter()
         .chain([&invariants::database::WHAT_IF])
         .for_each(|it| println!("  {:<20} {}", it.name, it.means));
+    for (heading, steps) in [("commands of", &COMMANDS[..]), ("faults with", &FAULTS)] {
+        println!("\n{heading} --operator:");
+        steps.iter().for_each(|step| println!("  {:<20} {}", step.name, step.means));
+    }
 }

@@ -7,6 +7,7 @@ use std::process::{Command, Stdio};
 use anyhow::{Context, Result, ensure};
 use rustix::process::{Pid, Signal, kill_process};
 use twinrail_chaos_tests::nemesis::invariants::{self, Verdict, honest_status, working_path};
+use twinrail_chaos_tests::nemesis::operator;
 use twinrail_chaos_tests::nemesis::options::Options;
 use twinrail_chaos_tests::nemesis::run::run;
 use twinrail_lab::remnants;
@@ -172,4 +173,20 @@ fn what_there_is_is_listed() -> Result<()> {
 fn alone() -> Result<std::fs::File> {
     twinrail_lab::setting::share();
     remnants::turn()
+}
+
+/// Each of these lost files in release 0.5.
+#[test]
+#[ignore = "one of its outages lasts 70 s: `make test-long` runs it"]
+fn a_random_operator_loses_no_file() -> Result<()> {
+    let _place = remnants::place()?;
+    for (commands, faults, rounds) in
+        [("move", "server-cut-off", 4), ("none", "server-outage", 1), ("edit-settings", "none", 2)]
+    {
+        let options =
+            Options { seed: Some(1), rounds: Some(rounds), faults: vec![faults.to_owned()], ..Options::default() };
+        let files = operator::run(&options.operator_plan(&[commands.to_owned()])?)?;
+        ensure!(files == 6 * rounds as usize, "{commands} and {faults}: {files} files were verified");
+    }
+    Ok(())
 }
