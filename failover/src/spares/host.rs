@@ -74,6 +74,8 @@ pub(super) enum Misfit<'a> {
          --device-name {{profile}}-0`"
     )]
     SameDevice(Name, &'a Name),
+    #[error("has profile {1}, which also uses the name {0} there")]
+    SameName(&'a Name, &'a Name),
     #[error("would have profiles with {} of memory, but has {}", Memory::roughly(*.0), Memory::roughly(*.1))]
     Memory(u64, u64),
     #[error("is evacuated until you run `twinrail server refill {0}`")]
@@ -150,6 +152,11 @@ impl<'a> Host<'a> {
         let needed = self.others(profile).chain([profile]).map(|it| it.vnics.len() + it.vhbas.len()).sum();
         if needed > self.server.max_adapters as usize {
             return Err(Misfit::Full(needed, self.server.max_adapters));
+        }
+        for name in names(profile) {
+            if let Some(other) = self.others(profile).find(|other| names(other).contains(&name)) {
+                return Err(Misfit::SameName(name, &other.name));
+            }
         }
         for name in devices(profile) {
             if let Some(other) = self.others(profile).find(|other| devices(other).any(|device| device == name)) {
@@ -290,6 +297,11 @@ pub(super) fn server_of(profile: &Profile) -> Option<&Name> {
 
 pub(super) fn memory_of(profile: &Profile) -> u64 {
     profile.application.recovery.memory.bytes()
+}
+
+/// A renamed profile occupies its old and its new name.
+fn names(profile: &Profile) -> [&Name; 2] {
+    [&profile.name, profile.name_there()]
 }
 
 /// A renamed vNIC occupies its old and its new device name.

@@ -81,7 +81,7 @@ pub enum Client {
     San(SanCommand),
     /// Manage pools of MAC addresses, World Wide Names (WWNs) and IP addresses.
     #[command(subcommand)]
-    Pool(Verb<v1::Pool>),
+    Pool(commands::PoolCommand),
     /// Manage quality-of-service (QoS) policies.
     ///
     /// A policy guarantees and limits the bandwidth of each vNIC and vHBA that uses it, in both directions. The guarantees

@@ -272,6 +272,9 @@ pub struct Profile {
     pub volumes: Vec<Volume>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub lun_records: Vec<LunRecord>,
+    /// A former name that all servers keep using, because mount paths, units and scripts depend on it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub local_name: Option<Name>,
     #[serde(default, skip_serializing_if = "Description::is_empty")]
     pub description: Description,
 }
@@ -309,7 +312,8 @@ pub enum TrafficState<'a> {
 impl Profile {
     /// As its server knows it.
     pub fn name_there(&self) -> &Name {
-        self.binding.as_ref().and_then(|binding| binding.renamed.profile.as_ref()).unwrap_or(&self.name)
+        let of_binding = self.binding.as_ref().and_then(|binding| binding.renamed.profile.as_ref());
+        of_binding.or(self.local_name.as_ref()).unwrap_or(&self.name)
     }
 
     /// An adapter's name, as the server knows it.

@@ -66,6 +66,7 @@ fn profile(phase: BindingPhase) -> Profile {
         service_state: Default::default(),
         volumes: Vec::new(),
         lun_records: Vec::new(),
+        local_name: None,
         vnics: BTreeMap::from([
             vnic("eth0", VlanMode::Access(VlanId::new(10).unwrap()), MacSource::Pool(name("macs"))),
             vnic("eth1", VlanMode::Trunk(trunk), fixed),

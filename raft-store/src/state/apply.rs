@@ -12,7 +12,7 @@ use super::limits::{MAX_REVOKED_KEYS, MAX_SPENT_TOKENS};
 use super::outcome::{Applied, Audience, Outcome};
 use super::record::{ClusterTiming, Versioned};
 use super::stored_resource::{StoredResource, for_each_kind};
-use super::{Command, Former, Operation, Rejection, State, audit, operations};
+use super::{Command, Former, Operation, Rejection, State, Vocabulary, audit, operations, rules};
 
 impl State {
     /// Applies one command, the log entry of this revision. A rejection changes nothing.
@@ -59,6 +59,15 @@ impl State {
         self.end_quarantines(changes.at, &changes.macs_back, &changes.wwns_back);
         let had_qos = self.is_qos_active();
         self.commit_grace(&command.operation, command.rules, &changes);
+        if command.rules >= rules::POOL_HISTORY {
+            self.record.remember_released(&changes);
+        }
+        if self.is_raised_to(Vocabulary::RELEASE_0_6, &command.operation) {
+            self.record.retire_earlier_wwns();
+        }
+        if let Operation::ReleasePool { pool } = &command.operation {
+            self.record.release_wwns(pool);
+        }
         self.index_profiles(&changes);
         for_each_kind!(T => self.commit_table::<T>(&mut changes));
         self.commit_qos(&mut changes, had_qos);
@@ -98,6 +107,11 @@ impl State {
         self.remember(command, &changes);
         let Changes { revision, events, effects, .. } = changes;
         Applied { revision, replayed: false, events, effects }
+    }
+
+    /// Whether the operation finalises the upgrade to this level.
+    pub(super) fn is_raised_to(&self, wanted: Vocabulary, operation: &Operation) -> bool {
+        self.level() < wanted && matches!(operation, Operation::Finalize { level, .. } if Vocabulary(*level) >= wanted)
     }
 
     /// Must run while the table still has the old profiles. All old versions are removed from the index before any new

@@ -164,6 +164,7 @@ fn describe(operation: &Operation) -> (&'static str, String, String) {
         UpdateLan { lan, .. } => on("update", ResourceKind::Lan, &lan.name),
         CreateSan(it) => on("create", ResourceKind::San, &it.name),
         UpdateSan { san, .. } => on("update", ResourceKind::San, &san.name),
+        ReleasePool { pool } => on("release the retired WWNs of", ResourceKind::Pool, pool),
         CreatePool(it) => on("create", ResourceKind::Pool, &it.name),
         UpdatePool { pool, .. } => on("update", ResourceKind::Pool, &pool.name),
         CreateQosPolicy(it) => on("create", ResourceKind::QosPolicy, &it.name),

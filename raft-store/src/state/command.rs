@@ -394,6 +394,10 @@ pub enum Operation {
         #[serde(default, skip_serializing_if = "LunClaims::is_empty")]
         luns: LunClaims,
     },
+    /// Lets a pool allocate the WWNs again that adapters had.
+    ReleasePool {
+        pool: Name,
+    },
     /// Forgets the volume of a LUN, and the profile's claim on it.
     AcceptLunVolume {
         profile: Name,

@@ -110,6 +110,10 @@ pub mod rules {
     pub const RELEASE_0_6: u8 = 9;
     /// A mount keeps its volume when its vHBA, SAN, LUN or partition changes, and accepting a volume applies to its LUN.
     pub const VOLUMES_OF_LUNS: u8 = RELEASE_0_6;
+    /// A renamed profile with mounts or a service keeps its former name on all servers.
+    pub const LOCAL_NAMES: u8 = RELEASE_0_6;
+    /// Pools remember the values that adapters had.
+    pub const POOL_HISTORY: u8 = RELEASE_0_6;
     pub const NEWEST: u8 = super::RULES[0].1;
 }
 

@@ -92,3 +92,5 @@ pub const MAX_DISK_NAME: usize = 640;
 
 /// The changed fields that an audit entry names. The others are only counted.
 pub const MAX_AUDITED_FIELDS: usize = 16;
+/// The released MACs that pools remember, and likewise the IP addresses. An older one counts as unused.
+pub const MAX_REMEMBERED: usize = 65_536;

@@ -36,6 +36,7 @@ mod invariants;
 pub mod limits;
 mod operations;
 mod outcome;
+mod pool_history;
 mod pool_usage;
 mod problems;
 mod record;

@@ -6,7 +6,7 @@ use std::net::IpAddr;
 use twinrail_proto::domain::{HostAddress, Pool, PoolRanges, UnixMillis};
 
 use super::State;
-use super::identity::{Identity, Ledger};
+use super::identity::{Identity, Ledger, Past};
 use super::operations::addresses::reserved_addresses;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -16,32 +16,37 @@ pub struct PoolUsage {
     /// Includes fixed addresses and gateways within the pool's ranges.
     pub used: u64,
     pub quarantined: u64,
+    /// The other WWNs that adapters had. They are not allocated again until an operator releases them.
+    pub retired: u64,
 }
 
 impl PoolUsage {
     pub fn free(&self) -> u64 {
-        self.total.saturating_sub(self.used + self.quarantined)
+        self.total.saturating_sub(self.used + self.quarantined + self.retired)
     }
 }
 
 impl State {
     pub fn pool_usage(&self, pool: &Pool, now: UnixMillis) -> PoolUsage {
         match &pool.ranges {
-            PoolRanges::Mac(ranges) => identity_usage(ranges, &self.index.macs, now),
-            PoolRanges::Wwn(ranges) => identity_usage(ranges, &self.index.wwns, now),
+            PoolRanges::Mac(ranges) => identity_usage(ranges, &self.index.macs, &self.record.history.of_macs(), now),
+            PoolRanges::Wwn(ranges) => identity_usage(ranges, &self.index.wwns, &self.record.history.of_wwns(), now),
             PoolRanges::Ip(ranges) => address_usage(ranges, &reserved_addresses(&self.record)),
         }
     }
 }
 
-fn identity_usage<I: Identity>(ranges: &[(I, I)], ledger: &Ledger, now: UnixMillis) -> PoolUsage {
+fn identity_usage<I: Identity>(ranges: &[(I, I)], ledger: &Ledger, past: &Past<'_, I>, now: UnixMillis) -> PoolUsage {
     let mut usage = PoolUsage::default();
-    for (first, last) in ranges {
-        let range = first.number()..=last.number();
-        let quarantined = ledger.returns.iter().filter(|(until, number)| *until > now && range.contains(number));
-        usage.total += last.number() - first.number() + 1;
-        usage.quarantined += quarantined.count() as u64;
-        usage.used += ledger.holders.range(range).count() as u64;
+    for (first, last) in ranges.iter().map(|(first, last)| (first.number(), last.number())) {
+        let quarantined =
+            ledger.returns.iter().filter(|(until, number)| *until > now && (first..=last).contains(number));
+        let quarantined: Vec<u64> = quarantined.map(|(_, number)| *number).collect();
+        usage.total += last - first + 1;
+        usage.used += ledger.holders.range(first..=last).count() as u64;
+        usage.quarantined += quarantined.len() as u64;
+        usage.retired += ledger.count_retired(first, last, past);
+        usage.retired -= quarantined.into_iter().filter(|number| past.is_retired(*number)).count() as u64;
     }
     usage
 }

@@ -11,6 +11,7 @@ use twinrail_proto::domain::{
 
 use super::Change;
 use super::bandwidth::{Link, LinkSpeeds};
+use super::identity::History;
 
 /// The point at which a recovered or restored cluster diverged from the former cluster.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -116,6 +117,8 @@ pub(super) struct Record {
     pub former_macs: BTreeMap<MacAddress, Former>,
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub former_wwns: BTreeMap<Wwn, Former>,
+    #[serde(skip_serializing_if = "History::is_empty")]
+    pub history: History,
     /// If `None`, each machine uses its configuration file.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub timing: Option<ClusterTiming>,

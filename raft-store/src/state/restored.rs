@@ -8,7 +8,7 @@ use twinrail_proto::domain::{MacAddress, Name, PoolRanges, UnixMillis, Wwn};
 use super::draft::Draft;
 use super::identity::{Drawing, Identity, Ledger};
 use super::limits::MAX_QUARANTINED;
-use super::{Former, Operation, State};
+use super::{Former, Operation, State, Vocabulary};
 
 /// The most identities of one pool that are quarantined after a restore. Never more than half of its free ones are.
 const MOST: usize = 500;
@@ -23,7 +23,7 @@ impl State {
     }
 
     /// Quarantines the identities that each pool would allocate next, and returns their number by pool. A pool
-    /// allocates its lowest free identity, so these are the ones that it may have allocated after the backup.
+    /// allocates in a fixed order, so these are the ones that it may have allocated after the backup.
     pub(crate) fn rest_what_comes_next(&mut self, now: UnixMillis) -> BTreeMap<Name, usize> {
         // Advance the state's time too. If this machine's clock is far ahead, that can then be detected, and the time
         // correction also shortens these quarantines.
@@ -35,8 +35,8 @@ impl State {
         let mut counts = BTreeMap::new();
         {
             let (record, index) = (&self.record, &self.index);
-            let mut next_macs = Drawing::new(&index.macs, &record.quarantined_macs, now);
-            let mut next_wwns = Drawing::new(&index.wwns, &record.quarantined_wwns, now);
+            let mut next_macs = Drawing::new(&index.macs, &record.quarantined_macs, record.history.of_macs(), now);
+            let mut next_wwns = Drawing::new(&index.wwns, &record.quarantined_wwns, record.history.of_wwns(), now);
             for (name, pool) in &record.pools {
                 let count = match &pool.value.ranges {
                     PoolRanges::Mac(ranges) => take(&mut next_macs, ranges, &mut macs),
@@ -48,6 +48,9 @@ impl State {
         }
         rest_longer(&mut self.record.quarantined_macs, &mut self.index.macs, until);
         rest_longer(&mut self.record.quarantined_wwns, &mut self.index.wwns, until);
+        if self.level() >= Vocabulary::RELEASE_0_6 {
+            wwns.iter().for_each(|wwn| self.record.history.retired_wwns.insert(wwn.number()));
+        }
         rest(&mut self.record.quarantined_macs, &mut self.index.macs, macs, until);
         rest(&mut self.record.quarantined_wwns, &mut self.index.wwns, wwns, until);
         counts
@@ -142,7 +145,8 @@ mod tests {
         let counts: Vec<usize> = state.rest_what_comes_next(7).into_values().collect();
         assert_eq!(counts, [500, 5], "large and small");
         assert_eq!(state.validate(), Ok(()));
-        let mut next = Drawing::new(&state.index.macs, &state.record.quarantined_macs, 8);
+        let mut next =
+            Drawing::new(&state.index.macs, &state.record.quarantined_macs, state.record.history.of_macs(), 8);
         assert_eq!(next.draw(&[(mac(0), mac(9))], "", false).unwrap(), mac(5));
         assert_eq!(next.draw(&[(mac(100), mac(10_099))], "", false).unwrap(), mac(600));
         let counts: Vec<usize> = state.rest_what_comes_next(8).into_values().collect();

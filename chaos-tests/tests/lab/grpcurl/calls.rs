@@ -188,6 +188,7 @@ pub const CALLS: &[Call] = &[
     answers("TemplateService/DeleteTemplate", r#"{"name": "templates/db"}"#, &[("/outcome/effects/0/resource", r#""templates/db""#)]),
     answers("QosPolicyService/DeleteQosPolicy", r#"{"name": "qosPolicies/gold"}"#, &[("/outcome/effects/0/resource", r#""qosPolicies/gold""#)]),
     answers("SanService/DeleteSan", r#"{"name": "sans/array"}"#, &[("/outcome/effects/0/resource", r#""sans/array""#)]),
+    answers("PoolService/ReleasePool", r#"{"name": "pools/wwns"}"#, &[("/outcome/effects/0/field", r#""retired""#)]),
     answers("PoolService/DeletePool", r#"{"name": "pools/wwns"}"#, &[("/outcome/effects/0/resource", r#""pools/wwns""#)]),
 
     // Users and tokens.

@@ -85,11 +85,20 @@ fn check_api_clients(is_selected: fn(&str) -> bool, lint: &str, expected: &[&str
 }
 
 pub fn array_for(lab: &Lab, page: &str, mebibytes: u64) -> Result<Array> {
-    let initiator = page.split('`').find(|it| it.starts_with("naa.")).context("the page names no initiator")?;
     let mut array = Array::start(lab, None)?;
     array.add_target(TARGET, &[(1, mebibytes << 20)])?;
-    array.admit_initiator(TARGET, initiator)?;
+    admit_initiators_of(page, &mut array)?;
     Ok(array)
+}
+
+/// Admits the initiators that the page names, or all if their names are random.
+fn admit_initiators_of(page: &str, array: &mut Array) -> Result<()> {
+    if page.contains("--wwn-range random") {
+        return array.admit_only(TARGET, &["ALL".to_owned()]);
+    }
+    let initiators: Vec<&str> = page.split('`').filter(|word| word.starts_with("naa.")).collect();
+    ensure!(!initiators.is_empty(), "the page names no initiator");
+    initiators.into_iter().try_for_each(|initiator| array.admit_initiator(TARGET, initiator))
 }
 
 pub fn read_page(name: &str) -> Result<String> {

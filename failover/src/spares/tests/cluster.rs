@@ -153,6 +153,7 @@ fn profile(called: &str, server: &str, options: &[&str]) -> Profile {
         service_state,
         volumes: Vec::new(),
         lun_records: Vec::new(),
+        local_name: None,
         description: Default::default(),
     }
 }

@@ -136,7 +136,7 @@ fn an_application() {
     };
     let template = v1::Template { vnics: [words.template().unwrap()].into(), ..Default::default() };
     let ranges = crate::ip::IpRange::message(&["10.0.0.100-10.0.0.199/24".parse().unwrap()]).unwrap();
-    let usage = Some(v1::PoolUsage { total: 100, used: 3, quarantined: 0, free: 97 });
+    let usage = Some(v1::PoolUsage { total: 100, used: 3, quarantined: 0, free: 97, retired: 0 });
     let pool = v1::Pool {
         usage,
         description: "web tier".into(),

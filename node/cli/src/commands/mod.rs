@@ -59,6 +59,7 @@ pub use event::EventCommand;
 pub use failover::FailoverCommand;
 pub use find::Find;
 pub use history::History;
+pub use pool::PoolCommand;
 pub use problem::ProblemCommand;
 pub use profile::ProfileCommand;
 pub use qos::QosCommand;

@@ -2,19 +2,67 @@
 
 use std::time::{Duration, SystemTime};
 
-use clap::Args;
+use clap::{Args, Subcommand};
 use comfy_table::Table;
+use twinrail_proto::domain::ResourceKind;
 use twinrail_proto::grpc::v1;
+use uuid::Uuid;
 use v1::pool::Ranges;
 
 use super::description::{DescriptionOption, description_fact};
 use super::stamp_facts;
-use super::verbs::{Change, Content, ResourceCommands};
+use super::verbs::{Change, Content, ResourceCommands, Verb};
 use crate::failure::Failure;
 use crate::ip::IpRange;
 use crate::output::{Readable, table};
+use crate::session::{Session, act};
 use crate::spec::range;
-use crate::text::{NOTHING, age, rough, short, span};
+use crate::text::{NOTHING, age, full, rough, short, span};
+
+#[derive(Subcommand, Debug)]
+pub enum PoolCommand {
+    #[command(flatten)]
+    Standard(Verb<v1::Pool>),
+    /// Let a pool allocate the WWNs of deleted vHBAs again.
+    ///
+    /// First remove these WWNs from all arrays and zones. Otherwise a new vHBA gets access to an old one's disks.
+    Release {
+        /// Name of the pool.
+        name: String,
+    },
+}
+
+impl PoolCommand {
+    pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
+        match self {
+            Self::Standard(command) => command.run(session).await,
+            Self::Release { name } => {
+                let name = full(ResourceKind::Pool, &name);
+                act!(session, pools.release_pool(ReleasePoolRequest { name }), "released");
+                Ok(())
+            }
+        }
+    }
+}
+
+/// A range, or `random` for 65,536 locally administered addresses, each after `prefix`.
+fn range_or_random(text: &str, prefix: &str) -> Result<(String, String), String> {
+    if !text.trim().eq_ignore_ascii_case("random") {
+        return range(text);
+    }
+    let [first, second, third, ..] = Uuid::new_v4().into_bytes();
+    let start = format!("{prefix}02:{first:02x}:{second:02x}:{third:02x}");
+    Ok((format!("{start}:00:00"), format!("{start}:ff:ff")))
+}
+
+fn mac_range(text: &str) -> Result<(String, String), String> {
+    range_or_random(text, "")
+}
+
+/// NAA 2, which every fabric accepts, contains a MAC address.
+fn wwn_range(text: &str) -> Result<(String, String), String> {
+    range_or_random(text, "20:00:")
+}
 
 impl ResourceCommands for v1::Pool {
     type Create = PoolContent;
@@ -30,16 +78,16 @@ impl ResourceCommands for v1::Pool {
 
 #[derive(Args, Debug)]
 pub struct PoolContent {
-    /// Inclusive range of MAC addresses (repeatable).
-    #[arg(long, value_name = "FIRST-LAST", value_parser = range, conflicts_with = "wwn_range")]
+    /// Inclusive range of MAC addresses, or `random` for 65,536 that other clusters are unlikely to use (repeatable).
+    #[arg(long, value_name = "FIRST-LAST", value_parser = mac_range, conflicts_with = "wwn_range")]
     mac_range: Vec<(String, String)>,
-    /// Inclusive range of WWNs (repeatable).
-    #[arg(long, value_name = "FIRST-LAST", value_parser = range)]
+    /// Inclusive range of WWNs, or `random` (repeatable).
+    #[arg(long, value_name = "FIRST-LAST", value_parser = wwn_range)]
     wwn_range: Vec<(String, String)>,
     /// Inclusive range of IPv4 or IPv6 addresses, with the prefix length of their subnet (repeatable).
     #[arg(long, value_name = "FIRST-LAST/LENGTH", conflicts_with_all = ["mac_range", "wwn_range", "quarantine"])]
     ip_range: Vec<IpRange>,
-    /// Time before a released MAC address or WWN can be allocated again [default for a new pool: 10m]
+    /// Time for which a released MAC address or WWN is kept for its former adapter [default for a new pool: 10m]
     #[arg(long, value_name = "TIME", value_parser = humantime::parse_duration)]
     quarantine: Option<Duration>,
     #[command(flatten)]
@@ -105,8 +153,9 @@ impl Readable for v1::Pool {
         let mut facts =
             vec![("name", short(&self.name)), ("holds", ranges(self).0.to_owned()), ("quarantine", quarantine(self))];
         facts.extend(prefix(self).map(|it| ("prefix length", it)));
-        if let Some(v1::PoolUsage { total, used, quarantined, free }) = self.usage {
-            facts.push(("free", format!("{free} of {total} ({used} used, {quarantined} quarantined)")));
+        if let Some(v1::PoolUsage { total, used, quarantined, free, retired }) = self.usage {
+            let retired = if retired > 0 { format!(", {retired} retired") } else { String::new() };
+            facts.push(("free", format!("{free} of {total} ({used} used, {quarantined} quarantined{retired})")));
         }
         facts.extend(description_fact(&self.description));
         facts.extend(stamp_facts(self.create_time.as_ref(), self.update_time.as_ref(), &self.etag, now));

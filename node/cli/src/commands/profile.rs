@@ -318,6 +318,7 @@ impl Readable for v1::Profile {
     fn facts(&self, now: SystemTime) -> Vec<(&'static str, String)> {
         let mut facts =
             vec![("name", short(&self.name)), ("template", short(&self.template)), ("server", binding(self))];
+        facts.extend((!self.local_name.is_empty()).then(|| ("name on servers", self.local_name.clone())));
         facts.extend(self.binding.as_ref().map(|_| ("server state", server_state(self))));
         let origins: Vec<String> = self.binding.iter().flat_map(|it| &it.displaced_from).map(|it| short(it)).collect();
         facts.extend((!origins.is_empty()).then(|| ("displaced from", origins.join(", "))));

@@ -10,6 +10,7 @@ use twinrail_raft_store::state::{ProfileSpec, VhbaSpec, VnicSpec};
 
 pub fn read_profile(message: v1::Profile, at: &Path<'_>, problems: &mut Problems) -> Option<ProfileSpec> {
     let v1::Profile {
+        local_name: _,
         name: _,
         template,
         vnics,
@@ -159,6 +160,7 @@ mod tests {
             service_state: Default::default(),
             volumes: Vec::new(),
             lun_records: Vec::new(),
+            local_name: None,
             vnics: [(name("eth0"), vnic)].into(),
             vhbas: [(name("hba0"), vhba)].into(),
             binding: Some(Binding {

@@ -45,8 +45,9 @@ impl Api {
         let state = self.cluster.local_state();
         let found = parse(ResourceKind::Pool, &pool.name).and_then(|name| state.pools().get(&name));
         let usage = found.map(|found| {
-            let usage @ PoolUsage { total, used, quarantined } = state.pool_usage(&found.value, clock::unix_millis());
-            v1::PoolUsage { total, used, quarantined, free: usage.free() }
+            let usage @ PoolUsage { total, used, quarantined, retired } =
+                state.pool_usage(&found.value, clock::unix_millis());
+            v1::PoolUsage { total, used, quarantined, retired, free: usage.free() }
         });
         v1::Pool { usage, ..pool }
     }

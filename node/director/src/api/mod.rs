@@ -50,6 +50,7 @@ mod machine;
 mod overview;
 mod page;
 mod permissions;
+mod pool;
 mod resource;
 mod service;
 mod spares;

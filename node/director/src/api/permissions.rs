@@ -46,6 +46,7 @@ const TABLE: &[(&str, &str, Need)] = &[
     ("twinrail.v1.LanService", "CreateLan UpdateLan RenameLan DeleteLan", NETWORK),
     ("twinrail.v1.PoolService", "ListPools GetPool", READ),
     ("twinrail.v1.PoolService", "CreatePool UpdatePool RenamePool DeletePool", NETWORK_OR_STORAGE),
+    ("twinrail.v1.PoolService", "ReleasePool", STORAGE),
     ("twinrail.v1.ProblemService", "ListProblems WatchProblems", READ),
     ("twinrail.v1.ProblemService", "AcknowledgeProblem", ANY_ADMIN),
     ("twinrail.v1.ProfileService", "ListProfiles GetProfile", READ),

@@ -173,7 +173,11 @@ fn can_disrupt(operation: &Operation) -> bool {
         // These leave devices, disks and services in place.
         Finalize { .. } | SetTiming { .. } | TransferLeadership { .. } | Rename { .. } | RenameAdapter { .. } => false,
         SetEvacuated { .. } => false,
-        UpdatePool { .. } | UpdateQosPolicy { .. } | UpdateQosRates { .. } | EnforceQosPolicies => false,
+        UpdatePool { .. }
+        | ReleasePool { .. }
+        | UpdateQosPolicy { .. }
+        | UpdateQosRates { .. }
+        | EnforceQosPolicies => false,
         CreateApiToken { .. } | DeleteApiToken { .. } => false,
         UpdateUser { .. } | SetUserKey { .. } | JoinServer { .. } | NoteToken { .. } | NoteRefusal { .. } => false,
         RecordProblems(_) | AcknowledgeProblem { .. } | ChangeTask(_) | ChangeCa(_) => false,

@@ -69,7 +69,11 @@ pub fn resources(core: &Core, families: &mut Families<'_>) -> fmt::Result {
         core.state.read().profiles().values().flat_map(|profile| adapter_names(&profile.value)).collect();
     families.gauges("adapter_info", "1 for each deployed adapter, with its names (leader only)", adapters)?;
     let pools = pool_usage(&core.state.read(), unix_millis());
-    families.gauges("pool_addresses", "Addresses of the pool that are used, quarantined or free (leader only)", pools)
+    families.gauges(
+        "pool_addresses",
+        "Addresses of the pool that are used, quarantined, retired or free (leader only)",
+        pools,
+    )
 }
 
 fn adapter_names(profile: &Profile) -> impl Iterator<Item = (Labels, f64)> {
@@ -92,7 +96,12 @@ fn pool_usage(state: &State, now: UnixMillis) -> Vec<(Labels, f64)> {
     let mut rows = Vec::new();
     for (name, pool) in state.pools() {
         let usage = state.pool_usage(&pool.value, now);
-        for (kind, count) in [("used", usage.used), ("quarantined", usage.quarantined), ("free", usage.free())] {
+        for (kind, count) in [
+            ("used", usage.used),
+            ("quarantined", usage.quarantined),
+            ("retired", usage.retired),
+            ("free", usage.free()),
+        ] {
             rows.push((vec![("pool", name.to_string()), ("state", kind.to_owned())], count as f64));
         }
     }

@@ -18,6 +18,7 @@ pub fn write_profile(profile: &Profile, stamp: Stamp) -> v1::Profile {
         service_state: _,
         volumes: _,
         lun_records: _,
+        local_name,
         description,
     } = profile;
     let ApplicationFields {
@@ -49,6 +50,7 @@ pub fn write_profile(profile: &Profile, stamp: Stamp) -> v1::Profile {
         vnics: vnics.iter().map(|(key, vnic)| (key.to_string(), write_vnic(vnic))).collect(),
         vhbas: vhbas.iter().map(|(key, vhba)| (key.to_string(), write_vhba(vhba))).collect(),
         binding: binding.as_ref().map(write_binding),
+        local_name: local_name.as_ref().map(ToString::to_string).unwrap_or_default(),
         mounts,
         service,
         on_server_loss,

@@ -153,6 +153,7 @@ fn pool_exhausted(pool: &Name, taker: Taker<'_>, exhausted: Exhausted, now: Unix
         field: taker.field.to_owned(),
         pool: pool.clone(),
         resting: exhausted.resting,
+        retired: exhausted.retired.try_into().ok(),
         first_returns_in: exhausted.first_returns.map(|until| seconds_until(until, now)),
     }
 }

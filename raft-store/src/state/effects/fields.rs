@@ -306,6 +306,7 @@ impl Described for Profile {
     fn fields(&self) -> Vec<Field> {
         let server = self.binding.as_ref().map(|binding| field("server", binding_text(binding)));
         let mut fields: Vec<Field> = optional("template", &self.template).into_iter().chain(server).collect();
+        fields.extend(optional("local_name", &self.local_name));
         fields.extend(self.application.fields());
         fields.extend(self.service_state.stopped.then(|| field("stopped", true)));
         for (mount, source) in self.mount_sources() {

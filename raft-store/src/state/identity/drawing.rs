@@ -4,13 +4,14 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use twinrail_proto::domain::{AdapterId, UnixMillis};
 
-use super::{Identity, Ledger, Runs};
+use super::{Identity, Ledger, Past, Runs};
 use crate::state::Former;
 
 #[derive(Debug)]
 pub(in crate::state) struct Drawing<'a, I> {
     ledger: &'a Ledger,
     quarantine: &'a BTreeMap<I, UnixMillis>,
+    past: Past<'a, I>,
     now: UnixMillis,
     /// Identities that are still listed as quarantined, but whose quarantine has expired.
     returned: BTreeSet<u64>,
@@ -36,13 +37,20 @@ pub(in crate::state) enum Conflict {
 pub(in crate::state) struct Exhausted {
     pub resting: usize,
     pub first_returns: Option<UnixMillis>,
+    /// The WWNs that only an operator can make free. They do not count as `resting`.
+    pub retired: u64,
 }
 
 impl<'a, I: Identity> Drawing<'a, I> {
-    pub fn new(ledger: &'a Ledger, quarantine: &'a BTreeMap<I, UnixMillis>, now: UnixMillis) -> Self {
+    pub fn new(
+        ledger: &'a Ledger,
+        quarantine: &'a BTreeMap<I, UnixMillis>,
+        past: Past<'a, I>,
+        now: UnixMillis,
+    ) -> Self {
         let returned = ledger.returned(now).collect();
         let (taken, taken_runs) = (BTreeMap::new(), Runs::default());
-        Self { ledger, quarantine, now, returned, taken, taken_runs, own: BTreeMap::new(), back: BTreeMap::new() }
+        Self { ledger, quarantine, past, now, returned, taken, taken_runs, own: BTreeMap::new(), back: BTreeMap::new() }
     }
 
     pub fn let_take_back(&mut self, former: &'a [(I, Former)]) {
@@ -51,8 +59,8 @@ impl<'a, I: Identity> Drawing<'a, I> {
         }
     }
 
-    /// Allocates an identity from `ranges`: the newest one that `taker` may reclaim, or else the lowest free one.
-    /// `node` is set for a WWNN.
+    /// Allocates an identity from `ranges`: the newest one that `taker` may reclaim, or else the lowest unused one,
+    /// or else the longest unused one that may be reused. `node` is set for a WWNN.
     pub fn draw(&mut self, ranges: &[(I, I)], taker: &str, node: bool) -> Result<I, Exhausted> {
         let fits = |identity: I, former: &Former| {
             former.node == node && ranges.iter().any(|&(first, last)| (first..=last).contains(&identity))
@@ -60,8 +68,8 @@ impl<'a, I: Identity> Drawing<'a, I> {
         if let Some(own) = self.take_back(taker, fits) {
             return Ok(own);
         }
-        let lowest = ranges.iter().filter_map(|&(first, last)| self.lowest_free(first.number(), last.number())).min();
-        let Some(number) = lowest else {
+        let lowest = ranges.iter().filter_map(|&(first, last)| self.lowest_unused(first.number(), last.number())).min();
+        let Some(number) = lowest.or_else(|| self.longest_unused(ranges)) else {
             return Err(self.exhausted(ranges));
         };
         self.take(number, taker);
@@ -109,11 +117,17 @@ impl<'a, I: Identity> Drawing<'a, I> {
         self.taken_runs.insert(number);
     }
 
+    fn longest_unused(&self, ranges: &[(I, I)]) -> Option<u64> {
+        let of_pool = |identity: &&I| ranges.iter().any(|(first, last)| (first..=last).contains(identity));
+        let mut numbers = self.past.reusable?.iter().filter(of_pool).map(|identity| identity.number());
+        numbers.find(|&number| self.skip_once(number) == Some(number))
+    }
+
     /// Each iteration skips a whole run of unavailable identities, or returns.
-    fn lowest_free(&self, first: u64, last: u64) -> Option<u64> {
+    fn lowest_unused(&self, first: u64, last: u64) -> Option<u64> {
         let mut candidate = first;
         while candidate <= last {
-            let next = self.skip_once(candidate)?;
+            let next = self.past.used_before.skip(self.skip_once(candidate)?)?;
             if next == candidate {
                 return Some(candidate);
             }
@@ -136,9 +150,14 @@ impl<'a, I: Identity> Drawing<'a, I> {
     fn exhausted(&self, ranges: &[(I, I)]) -> Exhausted {
         let resting = || {
             let listed = ranges.iter().flat_map(|&(first, last)| self.quarantine.range(first..=last));
-            listed.map(|(_, &until)| until).filter(|&until| until > self.now)
+            let returning = listed.filter(|(identity, _)| !self.past.is_retired(identity.number()));
+            returning.map(|(_, &until)| until).filter(|&until| until > self.now)
         };
-        Exhausted { resting: resting().count(), first_returns: resting().min() }
+        let retired = ranges
+            .iter()
+            .map(|(first, last)| self.ledger.count_retired(first.number(), last.number(), &self.past))
+            .sum();
+        Exhausted { resting: resting().count(), first_returns: resting().min(), retired }
     }
 }
 
@@ -147,6 +166,7 @@ mod tests {
     use twinrail_proto::domain::MacAddress;
 
     use super::*;
+    use crate::state::identity::History;
 
     fn mac(last: u8) -> MacAddress {
         MacAddress::new([2, 0, 0, 0, 0, last]).unwrap()
@@ -166,7 +186,8 @@ mod tests {
     fn the_lowest_free_one_is_drawn_and_rest_is_kept() {
         let (ledger, quarantine) = ledger();
         for (now, expected) in [(99, vec![5, 6]), (100, vec![2, 5, 6]), (200, vec![2, 3, 5, 6])] {
-            let mut drawing = Drawing::new(&ledger, &quarantine, now);
+            let history = History::default();
+            let mut drawing = Drawing::new(&ledger, &quarantine, history.of_macs(), now);
             let ranges = [(mac(5), mac(6)), (mac(1), mac(4))];
             let drawn: Vec<MacAddress> = std::iter::from_fn(|| drawing.draw(&ranges, "x", false).ok()).collect();
             assert_eq!(drawn, expected.into_iter().map(mac).collect::<Vec<_>>(), "at {now}");
@@ -176,17 +197,19 @@ mod tests {
     #[test]
     fn an_exhausted_pool_says_what_rests() {
         let (ledger, quarantine) = ledger();
-        let mut drawing = Drawing::new(&ledger, &quarantine, 99);
+        let history = History::default();
+        let mut drawing = Drawing::new(&ledger, &quarantine, history.of_macs(), 99);
         let exhausted = drawing.draw(&[(mac(1), mac(4))], "x", false);
-        assert_eq!(exhausted, Err(Exhausted { resting: 2, first_returns: Some(100) }));
+        assert_eq!(exhausted, Err(Exhausted { resting: 2, first_returns: Some(100), retired: 0 }));
         let exhausted = drawing.draw(&[(mac(1), mac(1))], "x", false);
-        assert_eq!(exhausted, Err(Exhausted { resting: 0, first_returns: None }));
+        assert_eq!(exhausted, Err(Exhausted { resting: 0, first_returns: None, retired: 0 }));
     }
 
     #[test]
     fn a_claim_says_what_is_in_its_way() {
         let (ledger, quarantine) = ledger();
-        let mut drawing = Drawing::new(&ledger, &quarantine, 100);
+        let history = History::default();
+        let mut drawing = Drawing::new(&ledger, &quarantine, history.of_macs(), 100);
         assert_eq!(drawing.claim(mac(1), "x"), Err(Conflict::Held(AdapterId(1))));
         assert_eq!(drawing.claim(mac(2), "x"), Ok(()));
         assert_eq!(drawing.claim(mac(2), "y"), Err(Conflict::TakenBy("x".into())));

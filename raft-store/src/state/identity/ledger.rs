@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use twinrail_proto::domain::{AdapterId, UnixMillis};
 
-use super::{Identity, Runs};
+use super::{Identity, Past, Runs};
 use crate::state::Former;
 
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -51,6 +51,15 @@ impl Ledger {
     pub fn former_of<I: Identity>(&self, adapter: &str) -> impl Iterator<Item = I> {
         let all = self.former.range((adapter.to_owned(), 0)..=(adapter.to_owned(), u64::MAX));
         all.map(|&(_, number)| I::from_number(number))
+    }
+
+    /// How many identities from `first` to `last` are retired and not in use, including those in quarantine.
+    pub fn count_retired<I>(&self, first: u64, last: u64, past: &Past<'_, I>) -> u64 {
+        if past.reusable.is_some() {
+            return 0;
+        }
+        let in_use = self.holders.range(first..=last).filter(|(number, _)| past.is_retired(**number));
+        past.used_before.count(first, last) - in_use.count() as u64
     }
 
     /// The identities whose quarantine has expired. They stay listed until the next command is accepted.

@@ -7,9 +7,11 @@
 //!
 //! The profiles define which identities are in use; this is not stored twice. [`Ledger`] is the derived index that
 //! finds a free identity in logarithmic time. [`Drawing`] holds a command's allocations until the command is accepted.
-//! An identity that a command releases can be allocated only by a later command.
+//! An identity that a command releases can be allocated only by a later command. [`History`] decides which free
+//! identity a pool allocates.
 
 mod drawing;
+mod history;
 mod ledger;
 mod runs;
 
@@ -18,6 +20,7 @@ use std::fmt;
 use twinrail_proto::domain::{MacAddress, Pool, PoolRanges, Wwn};
 
 pub(super) use drawing::{Conflict, Drawing, Exhausted};
+pub(super) use history::{History, Past};
 pub(super) use ledger::Ledger;
 pub(super) use runs::Runs;
 

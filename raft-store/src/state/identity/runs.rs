@@ -3,34 +3,44 @@
 
 use std::collections::BTreeMap;
 
+use serde::{Deserialize, Serialize};
+
 /// First number of each run → its last. Runs neither overlap nor touch.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(in crate::state) struct Runs(BTreeMap<u64, u64>);
 
 impl Runs {
     pub fn insert(&mut self, number: u64) {
-        if self.run_of(number).is_some() {
-            return;
-        }
-        let mut first = number;
-        if let Some((&before, &last)) = self.0.range(..number).next_back()
-            && last + 1 == number
-        {
-            first = before;
-        }
-        let after = number.checked_add(1).and_then(|next| self.0.remove(&next));
-        self.0.insert(first, after.unwrap_or(number));
+        self.insert_all(number, number);
+    }
+
+    pub fn insert_all(&mut self, first: u64, last: u64) {
+        let first = self.run_of(first.saturating_sub(1)).map_or(first, |(start, _)| start);
+        let last = self.run_of(last.saturating_add(1)).map_or(last, |(_, end)| end);
+        self.remove_all(first, last);
+        self.0.insert(first, last);
     }
 
     pub fn remove(&mut self, number: u64) {
-        let Some((first, last)) = self.run_of(number) else { return };
-        self.0.remove(&first);
-        if first < number {
-            self.0.insert(first, number - 1);
+        self.remove_all(number, number);
+    }
+
+    pub fn remove_all(&mut self, first: u64, last: u64) {
+        while let Some((&start, &end)) = self.0.range(..=last).next_back().filter(|(_, end)| **end >= first) {
+            self.0.remove(&start);
+            if start < first {
+                self.0.insert(start, first - 1);
+            }
+            if last < end {
+                self.0.insert(last + 1, end);
+            }
         }
-        if number < last {
-            self.0.insert(number + 1, last);
-        }
+    }
+
+    /// How many numbers from `first` to `last` are in the set.
+    pub fn count(&self, first: u64, last: u64) -> u64 {
+        let overlapping = self.0.range(..=last).rev().take_while(|(_, end)| **end >= first);
+        overlapping.map(|(&start, &end)| end.min(last) - start.max(first) + 1).sum()
     }
 
     /// The run that holds this number.
@@ -79,19 +89,21 @@ mod tests {
 
     proptest! {
         #[test]
-        fn runs_are_a_set(steps in proptest::collection::vec((any::<bool>(), 0u64..24), 0..80)) {
+        fn runs_are_a_set(steps in proptest::collection::vec((any::<bool>(), 0u64..24, 0u64..4), 0..80)) {
             let (mut runs, mut model) = (Runs::default(), BTreeSet::new());
-            for (insert, number) in steps {
+            for (insert, first, more) in steps {
+                let last = first + more;
                 if insert {
-                    runs.insert(number);
-                    model.insert(number);
+                    runs.insert_all(first, last);
+                    model.extend(first..=last);
                 } else {
-                    runs.remove(number);
-                    model.remove(&number);
+                    runs.remove_all(first, last);
+                    model.retain(|number| !(first..=last).contains(number));
                 }
                 for start in 0..26 {
                     let lowest = (start..).find(|candidate| !model.contains(candidate));
                     prop_assert_eq!(runs.skip(start), lowest);
+                    prop_assert_eq!(runs.count(start, start + 5), model.range(start..=start + 5).count() as u64);
                 }
             }
         }

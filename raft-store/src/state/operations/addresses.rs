@@ -1,7 +1,7 @@
 //! IP addresses of vNICs. They are allocated and checked once, after the operation, whichever one it was.
 //!
-//! An address is unique within its LAN and VLAN. A pool allocates the lowest address that no vNIC has on any LAN,
-//! and that is not a gateway in any route.
+//! An address is unique within its LAN and VLAN. A pool allocates an address that no vNIC has on any LAN, and that
+//! is not a gateway in any route: the lowest that was never used, or else the longest unused.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -29,10 +29,11 @@ pub(super) fn settle(draft: &mut Draft<'_>) -> Result<(), Rejection> {
     if reserves_gateways {
         used.extend(all_gateways(draft));
     }
+    let used_before: BTreeSet<IpAddr> = draft.record().history.addresses.iter().copied().collect();
     for (profile, name) in &changed {
         let path = adapter_path(profile, AdapterKind::Vnic, name);
         let mut vnic = draft.require::<Profile>(profile)?.vnics[name].clone();
-        allocate(draft, &mut vnic, &mut used, &path)?;
+        allocate(draft, &mut vnic, &mut used, &used_before, &path)?;
         check(&vnic, &path)?;
         if reserves_gateways {
             check_gateways(draft, &vnic, &path)?;
@@ -56,7 +57,13 @@ fn before<'a>(draft: &Draft<'a>, vnic: &Vnic) -> Option<&'a Vnic> {
     draft.base.adapter(vnic.id)?.0.vnics.values().find(|it| it.id == vnic.id)
 }
 
-fn allocate(draft: &Draft<'_>, vnic: &mut Vnic, used: &mut BTreeSet<IpAddr>, path: &str) -> Result<(), Rejection> {
+fn allocate(
+    draft: &Draft<'_>,
+    vnic: &mut Vnic,
+    used: &mut BTreeSet<IpAddr>,
+    used_before: &BTreeSet<IpAddr>,
+    path: &str,
+) -> Result<(), Rejection> {
     let (old_addresses, old_pools) =
         before(draft, vnic).map(|it| (&it.addresses[..], &it.settings.ip_pools[..])).unwrap_or_default();
     let removed = old_pools.iter().filter(|it| !vnic.settings.ip_pools.contains(it));
@@ -70,10 +77,15 @@ fn allocate(draft: &Draft<'_>, vnic: &mut Vnic, used: &mut BTreeSet<IpAddr>, pat
             continue;
         }
         let kept = old_addresses.iter().copied().find(|it| is_in(ranges, *it));
-        let free = || ranges.iter().copied().flat_map(addresses_in).find(|it| !used.contains(&it.ip()));
-        let Some(address) = kept.or_else(free) else {
+        let free = || ranges.iter().copied().flat_map(addresses_in).filter(|it| !used.contains(&it.ip()));
+        let unused = || free().find(|address| !used_before.contains(&address.ip()));
+        let longest_unused = || {
+            let free: BTreeMap<IpAddr, HostAddress> = free().map(|address| (address.ip(), address)).collect();
+            draft.record().history.addresses.iter().find_map(|ip| free.get(ip).copied())
+        };
+        let Some(address) = kept.or_else(unused).or_else(longest_unused) else {
             let (field, pool) = (path.to_owned(), pool.clone());
-            return Err(Rejection::PoolExhausted { field, pool, resting: 0, first_returns_in: None });
+            return Err(Rejection::PoolExhausted { field, pool, resting: 0, first_returns_in: None, retired: None });
         };
         used.insert(address.ip());
         vnic.addresses.push(address);

@@ -38,7 +38,7 @@ use twinrail_proto::domain::{AdapterKind, Director, Name, ResourceKey, ResourceK
 use super::answers::not_remembered;
 use super::draft::Draft;
 use super::limits::SERVER_LOST_AFTER_MS;
-use super::{Command, Operation, Rejection, rules};
+use super::{Command, Operation, Rejection, Vocabulary, rules};
 
 pub(super) use homes::unfitness;
 
@@ -59,6 +59,10 @@ pub(super) fn run<'a>(draft: &mut Draft<'a>, command: &'a Command) -> Result<(),
     }
     if command.rules >= rules::VOLUMES_OF_LUNS {
         volumes::follow_mounts(draft)?;
+    }
+    let begins_0_6 = draft.base.is_raised_to(Vocabulary::RELEASE_0_6, &command.operation);
+    if command.rules >= rules::LOCAL_NAMES || begins_0_6 {
+        rename::keep_local_names(draft, begins_0_6)?;
     }
     volumes::forget_unused(draft)?;
     luns::settle(draft)?;
@@ -120,6 +124,7 @@ fn run_on_machines(draft: &mut Draft<'_>, operation: &Operation) -> Result<(), R
         UpdateLan { lan, if_match } => networks::update_lan(draft, lan, *if_match),
         CreateSan(san) => networks::create_san(draft, san),
         UpdateSan { san, if_match } => networks::update_san(draft, san, *if_match),
+        ReleasePool { pool } => pools::check_release(draft, pool),
         CreatePool(pool) => pools::create(draft, pool),
         UpdatePool { pool, if_match } => pools::update(draft, pool, *if_match),
         CreateQosPolicy(policy) => qos_policies::create(draft, policy),

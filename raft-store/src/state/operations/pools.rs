@@ -36,6 +36,14 @@ pub(super) fn update(draft: &mut Draft<'_>, pool: &Pool, if_match: Option<Revisi
     Ok(())
 }
 
+/// `State::commit` releases the WWNs, because they are not part of the resource.
+pub(super) fn check_release(draft: &Draft<'_>, pool: &Name) -> Result<(), Rejection> {
+    match draft.require::<Pool>(pool)?.ranges {
+        PoolRanges::Wwn(_) => Ok(()),
+        _ => Err(invalid("name", "only a pool of WWNs retires its addresses; other pools reuse them by themselves")),
+    }
+}
+
 fn check(draft: &Draft<'_>, pool: &Pool) -> Result<(), Rejection> {
     if pool.quarantine_seconds > MAX_QUARANTINE_SECONDS {
         let problem =

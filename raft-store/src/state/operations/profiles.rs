@@ -32,6 +32,7 @@ pub(super) fn create(draft: &mut Draft<'_>, name: &Name, spec: &ProfileSpec) -> 
         service_state: Default::default(),
         volumes: Vec::new(),
         lun_records: Vec::new(),
+        local_name: None,
         description: spec.description.clone(),
     })?;
     for (adapter, vnic) in template.iter().flat_map(|template| &template.vnics) {

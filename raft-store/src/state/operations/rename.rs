@@ -12,6 +12,7 @@ use super::checks::{check_device_name, invalid};
 use super::{directors, servers};
 use crate::state::Rejection;
 use crate::state::draft::{Draft, adapter_path};
+use crate::state::rules;
 use crate::state::stored_resource::StoredResource;
 
 pub(super) fn rename(
@@ -90,11 +91,33 @@ fn take<T: StoredResource>(draft: &mut Draft<'_>, name: &Name, if_match: Option<
 /// Renames a profile. If it is deployed, its server keeps using the old name until the binding ends.
 fn profile(draft: &mut Draft<'_>, from: &Name, to: &Name, if_match: Option<Revision>) -> Result<(), Rejection> {
     let mut profile = take::<Profile>(draft, from, if_match)?;
+    let there = profile.name_there().clone();
+    let has_data = !profile.volumes.is_empty() || !profile.lun_records.is_empty();
     if let Some(binding) = &mut profile.binding {
-        binding.renamed.profile.get_or_insert_with(|| from.clone());
+        binding.renamed.profile = Some(there);
+    } else if draft.rules >= rules::LOCAL_NAMES && has_data && profile.application.needs_stop() {
+        profile.local_name = Some(there);
     }
     draft.create(Profile { name: to.clone(), ..profile })?;
     draft.extras.renamed_profile = Some((from.clone(), to.clone()));
+    Ok(())
+}
+
+/// A profile with mounts or a service keeps the name that its server knows, also on the next server. Otherwise a
+/// takeover would change its mount paths and its unit.
+pub(super) fn keep_local_names(draft: &mut Draft<'_>, of_all: bool) -> Result<(), Rejection> {
+    let change = |profile: &Profile| {
+        let is_kept = profile.application.needs_stop() || profile.local_name.is_some();
+        let local_name = Some(profile.name_there()).filter(|there| is_kept && **there != profile.name);
+        (local_name != profile.local_name.as_ref()).then(|| (profile.name.clone(), local_name.cloned()))
+    };
+    let changes: Vec<_> = match of_all {
+        true => draft.all::<Profile>().filter_map(change).collect(),
+        false => draft.edited::<Profile>().filter_map(change).collect(),
+    };
+    for (name, local_name) in changes {
+        draft.edit::<Profile>(&name)?.local_name = local_name;
+    }
     Ok(())
 }
 

@@ -4,6 +4,7 @@
 mod classify;
 
 use std::net::IpAddr;
+use std::num::NonZeroU64;
 
 use serde::{Deserialize, Serialize};
 use twinrail_proto::domain::{AdapterId, DirectorId, Epoch, Name, ResourceKey, Revision};
@@ -60,8 +61,15 @@ pub enum Rejection {
          another address"
     )]
     IdentityResting { field: String, identity: String, seconds: u64 },
-    #[error("{field}: pool '{pool}' is exhausted{}; add a range to it", rest_text(*resting, *first_returns_in))]
-    PoolExhausted { field: String, pool: Name, resting: usize, first_returns_in: Option<u64> },
+    #[error("{field}: pool '{pool}' is exhausted{}", exhausted_text(pool, *resting, *first_returns_in, *retired))]
+    PoolExhausted {
+        field: String,
+        pool: Name,
+        resting: usize,
+        first_returns_in: Option<u64>,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        retired: Option<NonZeroU64>,
+    },
     #[error("{field}: pool '{pool}' does not contain {wanted}; choose a pool that does")]
     WrongPoolKind { field: String, pool: Name, wanted: String },
     #[error("{field}: the range {range} overlaps pool '{other}'; pools of one kind must not overlap")]
@@ -234,12 +242,17 @@ fn id_taken(id: DirectorId, holder: &Option<Name>) -> String {
     }
 }
 
-fn rest_text(resting: usize, first_returns_in: Option<u64>) -> String {
+fn exhausted_text(pool: &Name, resting: usize, first_returns_in: Option<u64>, retired: Option<NonZeroU64>) -> String {
     match first_returns_in {
-        Some(seconds) => {
-            format!(": {resting} of its addresses are in quarantine, and the first becomes available in {seconds} s")
-        }
-        None => ": all its addresses are in use".to_owned(),
+        Some(seconds) => format!(
+            ": {resting} of its addresses are in quarantine, and the first becomes available in {seconds} s; add a range \
+             to it"
+        ),
+        None if let Some(retired) = retired => format!(
+            ": {retired} of its WWNs belonged to other vHBAs; add a range to it, or remove those from the arrays and run \
+             `twinrail pool release {pool}`"
+        ),
+        None => ": all its addresses are in use; add a range to it".to_owned(),
     }
 }
 

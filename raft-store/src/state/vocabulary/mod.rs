@@ -102,7 +102,9 @@ impl Operation {
             Claim { profile: _, claims, if_match: _, volumes, luns } => {
                 highest([claims.level(), volumes.level(), luns.level()])
             }
-            AcceptLunVolume { profile: _, vhba: _, lun: _, if_match: _ } => Vocabulary::RELEASE_0_6,
+            AcceptLunVolume { profile: _, vhba: _, lun: _, if_match: _ } | ReleasePool { pool: _ } => {
+                Vocabulary::RELEASE_0_6
+            }
             AcceptVolume { profile: _, mount: _, if_match: _ } => Vocabulary::RELEASE_0_5,
             KeepBinding { profile: _, server: _, since: _, renamed } => renamed.level(),
 

@@ -23,6 +23,7 @@ pub fn parse_operation(verb: &str, words: &mut Line<'_>, state: &State) -> Opera
         "cancel-ca" => Operation::ChangeCa(CaChange::Cancel),
         "outrun" => Operation::Outrun { revision: Revision(parse(words.next())), epoch: Epoch(parse(words.next())) },
         "rests" => rests(words),
+        "finalize" => Operation::Finalize { level: parse(words.next()), luns: Vec::new() },
         "correct-time" => Operation::CorrectTime,
         "timing" | "first-timing" | "timing-after" => Operation::SetTiming {
             before: (verb == "timing-after").then(|| timing(words)),
@@ -114,6 +115,7 @@ fn parse_networks(verb: &str, words: &mut Line<'_>, state: &State, if_match: Opt
         "san" => Operation::CreateSan(san(words)),
         "update-san" => Operation::UpdateSan { san: san(words), if_match },
         "pool" => Operation::CreatePool(pool(words)),
+        "release-pool" => Operation::ReleasePool { pool: words.name() },
         "update-pool" => Operation::UpdatePool { pool: pool(words), if_match },
         "qos" => Operation::CreateQosPolicy(qos(words)),
         "update-qos" => Operation::UpdateQosPolicy { policy: qos(words), if_match },

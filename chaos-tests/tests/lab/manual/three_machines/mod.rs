@@ -42,9 +42,7 @@ fn the_guide_leads_to_databases_that_survive_the_loss_of_each_machine() -> Resul
         shell::run(build.env("DPKG_DEB_COMPRESSOR_TYPE", "none"))?;
         let mut array = Array::start(lab, None)?;
         array.add_target(TARGET, &[(1, LUN_BYTES), (2, LUN_BYTES)])?;
-        for initiator in page.split('`').filter(|word| word.starts_with("naa.")) {
-            array.admit_initiator(TARGET, initiator)?;
-        }
+        super::admit_initiators_of(&page, &mut array)?;
         MACHINES.iter().try_for_each(|name| lab.reset_network(name))?;
         let mut machines = boot_all(lab, Lab::reset_network)?;
         machines["m1"].run(include_str!("refusals.sh"))?;

@@ -388,6 +388,7 @@ impl Profile {
         } = write_application(&self.application());
         Ok(v1::Profile {
             name: String::new(),
+            local_name: String::new(),
             template: reference(ResourceKind::Template, self.template.as_ref()),
             vnics: messages("vnic", self.vnic.iter().flatten(), Vnic::message)?,
             vhbas: messages("vhba", self.vhba.iter().flatten(), Vhba::message)?,
@@ -419,6 +420,7 @@ impl Profile {
 
     pub fn describe(profile: &v1::Profile, pools: &BTreeMap<Name, Pool>) -> Result<Self, Failure> {
         let v1::Profile {
+            local_name: _,
             name: _,
             template,
             vnics,

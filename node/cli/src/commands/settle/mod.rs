@@ -391,10 +391,19 @@ fn progress(profile: &v1::Profile, goal: &Goal) -> Progress {
             }
             let missing = devices(profile, &server).or_else(|| homes(profile));
             let missing = missing.or_else(|| application::arrival(profile, &server)).map(Progress::Missing);
-            application::failure(profile, &server).map(Progress::Failed).or(missing).unwrap_or(Progress::There)
+            let failure = application::failure(profile, &server).or_else(|| changed_volume(profile));
+            failure.map(Progress::Failed).or(missing).unwrap_or(Progress::There)
         }
         _ => application::automatic_move(profile).unwrap_or_else(|| overtaken(profile)),
     }
+}
+
+/// Only an operator can accept another volume, so there is nothing to wait for.
+fn changed_volume(profile: &v1::Profile) -> Option<String> {
+    profile.vhbas.values().find_map(|vhba| {
+        let device = vhba.device.as_ref().filter(|device| device.reason() == v1::Reason::VolumeChanged)?;
+        Some(format!("{}: {}", short(&vhba.name), device.problem))
+    })
 }
 
 fn departure(profile: &v1::Profile, server: &str) -> String {

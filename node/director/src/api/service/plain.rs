@@ -108,7 +108,13 @@ standard_service! {
     update_pool, UpdatePoolRequest, UpdatePoolResponse;
     delete_pool, DeletePoolRequest, DeletePoolResponse;
     rename_pool, RenamePoolRequest, RenamePoolResponse;
-    also {}
+    also {
+        async fn release_pool(&self, request: Request<v1::ReleasePoolRequest>) -> Reply<v1::ReleasePoolResponse> {
+            let (head, v1::ReleasePoolRequest { name, request_id, validate_only }) = Head::split(request);
+            let outcome = self.release_wwns(&head.change(request_id, validate_only), &name).await?;
+            Ok(Response::new(v1::ReleasePoolResponse { outcome: Some(outcome) }))
+        }
+    }
 }
 
 standard_service! {
