@@ -1,7 +1,6 @@
 import { existsSync, readFileSync } from "node:fs";
-import { resolve } from "node:path";
 import { defineConfig, type Plugin } from "vite";
-import lock from "./package-lock.json";
+import lock from "./package-lock.json" with { type: "json" };
 
 /** Lists the bundled libraries with their licences. */
 const licences: Plugin = {
@@ -20,11 +19,11 @@ const licences: Plugin = {
 // it shares the Protobuf code with the page.
 export default defineConfig({
   plugins: [licences],
-  resolve: { alias: [{ find: /^@v1\/(.*)/, replacement: resolve("src/gen/twinrail/v1/$1_pb.ts") }] },
+  resolve: { tsconfigPaths: true },
   build: {
     target: ["chrome123", "firefox128", "safari17.5"],
     modulePreload: { polyfill: false },
-    rollupOptions: {
+    rolldownOptions: {
       input: { app: "index.html", worker: "src/feed/worker.ts" },
       output: { entryFileNames: "[name].js", chunkFileNames: "shared.js", assetFileNames: "app[extname]" },
     },

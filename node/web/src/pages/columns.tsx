@@ -53,7 +53,8 @@ function freeAddresses({ usage }: Pool): string {
   if (!usage) return "";
   if (usage.free > MAX_EXACT_COUNT) return "more than a trillion";
   const quarantined = usage.quarantined ? `, ${numbers.format(usage.quarantined)} quarantined` : "";
-  return `${numbers.format(usage.free)} of ${numbers.format(usage.total)}${quarantined}`;
+  const retired = usage.retired ? `, ${numbers.format(usage.retired)} retired` : "";
+  return `${numbers.format(usage.free)} of ${numbers.format(usage.total)}${quarantined}${retired}`;
 }
 
 const GUARANTEED: Column<Server | Director> = {

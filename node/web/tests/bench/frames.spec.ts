@@ -10,7 +10,8 @@ async function heap(page: Page): Promise<number> {
   const attached = new Promise<{ sessionId: string }>((resolve) => cdp.once("Target.attachedToTarget", resolve));
   await cdp.send("Target.setAutoAttach", { autoAttach: true, waitForDebuggerOnStart: false });
   const { sessionId } = await attached;
-  for (const scope of [page, ...page.workers()]) await scope.evaluate("gc()");
+  await page.evaluate("gc()");
+  for (const worker of page.workers()) await worker.evaluate("gc()");
   const reply = new Promise<number>((resolve) =>
     cdp.on(
       "Target.receivedMessageFromTarget",
