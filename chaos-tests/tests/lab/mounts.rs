@@ -143,7 +143,7 @@ fn a_disk_fails_over_while_its_server_shuts_down() -> Result<()> {
         site.check_disk()?;
 
         // The directors know that the server has shut down, but not that one is off whose power was cut.
-        lab.power_cut("s1")?;
+        lab.cut_off("s1")?;
         let cli = lab.any_cli()?;
         cli.run("profile move shop --to s2")?;
         lab.power_cut("s2")?;

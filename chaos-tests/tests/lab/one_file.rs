@@ -54,6 +54,8 @@ fn a_file_formats_and_deploys_once_and_does_not_undo_a_takeover() -> Result<()> 
         ensure!(complete(lab, &cli, "vnic show sh")? == "shop/www", "the shell does not know the vNIC");
         ensure!(cli.run("profile logs shop")?.contains("formatting the blank LUN 1"), "the format is not logged");
         let plan = cli.run("profile update shop --mount data,vhba=hba0,lun=3,format=ext4 --dry-run")?;
+        ensure!(plan.contains("keeps its volume") && !plan.contains("formats"), "a mount is formatted twice: {plan}");
+        let plan = cli.run("profile update shop --mount more,vhba=hba0,lun=3,format=ext4 --dry-run")?;
         ensure!(plan.contains("formats LUN 3 with ext4 if it is blank"), "{plan}");
         only_blank_luns_are_formatted(&cli, &mut array)?;
 

@@ -35,10 +35,8 @@ fn a_released_mac_returns_though_the_leaders_clock_was_wrong() -> Result<()> {
         wait_until(RETURNS_WITHIN, "the MAC is free again", || {
             // Another one each time: it would get back what it had. A command that is accepted moves the state's time on.
             number += 1;
-            cli.run(&format!("profile create web-{number} --template web"))?;
-            let free = cli.vnic(&format!("web-{number}"), "eth0")?.mac == released;
-            cli.run(&format!("profile delete web-{number}"))?;
-            Ok(free)
+            cli.run(&format!("profile create web-{number}"))?;
+            Ok(cli.run(&format!("vnic create web-{number}/eth0 --lan prod --mac {released}")).is_ok())
         })?;
         let audit = cli.json("cluster audit")?;
         let future = audit.as_array().into_iter().flatten().find(|it| year(it) > this_year());

@@ -21,6 +21,7 @@ fn may(role: &str, service: &str, method: &str) -> bool {
         && !["ListTargets", "GetProfileLogs"].contains(&method);
     let changes: &[&str] = match role {
         "server-admin" => &["Server", "Profile", "Template", "Vnic", "Vhba", "Problem", "Task"],
+        "network-admin" if method == "ReleasePool" => &[],
         "network-admin" => &["Lan", "Vnic", "AccessList", "Pool", "QosPolicy", "Problem"],
         "storage-admin" => &["San", "Vhba", "Pool", "QosPolicy", "Problem"],
         _ => &[],
