@@ -32,7 +32,8 @@ pub struct Plan {
 pub fn run(plan: &Plan) -> Result<usize> {
     interrupt::ask_first();
     println!("seed {}; starting the lab", plan.seed);
-    let layout = Layout { san: true, applications: true, ..Layout::with_servers(2).short_timeouts() };
+    let layout =
+        Layout { san: true, applications: true, ..Layout::with_servers(2).short_timeouts().with_loop_devices() };
     Lab::with(layout, |lab| {
         let mut site = Site::create(lab, SmallRng::seed_from_u64(plan.seed))?;
         let began = Instant::now();

@@ -77,7 +77,8 @@ impl User {
     pub fn close(&mut self, lab: &Lab) -> Result<()> {
         match self.opened.take() {
             Some((server, path)) if self.access == Access::HandMount => {
-                lab.script(&server, &format!("umount {}", path.display())).map(drop)
+                // The lock waits for the end of a writeback, which keeps the file system busy.
+                lab.script(&server, &format!("flock {0}.lock umount {0}", path.display())).map(drop)
             }
             _ => Ok(()),
         }
@@ -108,7 +109,7 @@ impl User {
     pub fn begin_writeback(&self, lab: &Lab) -> Result<()> {
         match &self.opened {
             Some((server, path)) if self.access != Access::Nbd => {
-                lab.script(server, &format!("sync -f {} > /dev/null 2>&1 &", path.display())).map(drop)
+                lab.script(server, &format!("flock {0}.lock sync -f {0} > /dev/null 2>&1 &", path.display())).map(drop)
             }
             _ => Ok(()),
         }
