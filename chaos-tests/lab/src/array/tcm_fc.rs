@@ -47,6 +47,15 @@ impl FcArray {
         })
     }
 
+    /// Shows a WWPN the volume of LUN `other` in the place of its LUN `lun`. Its session survives.
+    pub fn remap(&self, wwpn: &str, lun: u16, other: u16) -> Result<()> {
+        self.target.configure(&format!(
+            "for port in $ports; do
+                 link=$port/acls/{wwpn}/lun_{lun}/link; rm $link; ln -s $port/lun/lun_{other} $link
+             done"
+        ))
+    }
+
     /// Creates a LUN from 1 to 15, and masks it to the disk's WWPNs.
     pub fn add(&mut self, lab: &Lab, disk: &Disk) -> Result<()> {
         let (lun, wwpns) = (disk.lun, disk.wwpns.join(" "));

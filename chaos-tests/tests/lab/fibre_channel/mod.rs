@@ -2,6 +2,7 @@
 
 mod controllers;
 mod guard;
+mod handlers;
 mod masking;
 mod overlap;
 mod qualify;

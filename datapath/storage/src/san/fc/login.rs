@@ -117,14 +117,19 @@ impl<'a> Login<'a> {
         }
         if Instant::now() >= self.handler_check_at {
             self.handler_check_at = Instant::now() + HANDLER_INTERVAL;
-            // A handler cannot be detached, so this warning lasts as long as the port.
-            self.warnings.extend(nexus.target.device_handler().map(Warning::DeviceHandler));
+            self.look_for_handler(&nexus.target);
         }
         let hidden = lock(self.observed).hidden.clone().into_iter().map(|lun| Warning::LunOutOfRange { wwpn, lun });
         let warnings = self.warnings.iter().cloned().chain(hidden).map(|warning| warning.to_string()).collect();
         let description = self.describe(Some(nexus.address), &targets, Some(&nexus.target));
         self.claim.show(Some(LoginStatus { description, problem: None, warnings }));
         Ok(targets)
+    }
+
+    pub fn look_for_handler(&self, target: &TargetPort) {
+        if target.has_device_handler() {
+            lock(self.observed).has_handler = true;
+        }
     }
 
     /// Fails if the session should move to another of these targets.

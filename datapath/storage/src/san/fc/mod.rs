@@ -28,6 +28,7 @@ mod name_server;
 mod observed;
 mod ports;
 mod problem;
+mod recheck;
 mod session;
 mod survey;
 mod sysfs;

@@ -1,4 +1,4 @@
-//! What a session learns from its responses, for its worker.
+//! What a session and its worker observe for each other.
 
 use std::collections::BTreeSet;
 
@@ -24,6 +24,8 @@ pub struct Observed {
     pub out_of_range: BTreeSet<Lun>,
     /// Those of them that were in the array's last list.
     pub hidden: BTreeSet<Lun>,
+    /// A device handler is attached to one of the LUNs. It cannot be detached.
+    pub has_handler: bool,
 }
 
 impl Observed {

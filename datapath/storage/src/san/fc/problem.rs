@@ -67,11 +67,6 @@ pub enum Warning {
     )]
     NotZoned,
     #[error(
-        "the device handler scsi_dh_{0} hides changes of LUN mappings, so a write can reach the wrong volume; blacklist \
-         the module on this director, and reboot it"
-    )]
-    DeviceHandler(String),
-    #[error(
         "LUN {lun} of {wwpn} is above the limit of the HBA's driver and is not served; map it to a number below 256, or \
          raise the module parameter lpfc_max_luns or ql2xmaxlun"
     )]

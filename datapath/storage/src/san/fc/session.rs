@@ -13,6 +13,7 @@ use twinrail_proto::domain::Wwn;
 use super::FcSan;
 use super::observed::Observed;
 use super::problem::{Problem, failed};
+use super::recheck::Clearance;
 use super::unit::{Task, Unit};
 use super::worker::{Done, Worker};
 use crate::lock;
@@ -63,8 +64,9 @@ impl FcSession {
     }
 
     fn advance(&mut self, lun: Lun) -> Result<(), Problem> {
+        let has_handler = lock(&self.observed).has_handler;
         if let (Some(unit), Some(worker)) = (self.units.get_mut(&lun), &self.worker)
-            && let Some(job) = unit.advance(lun, &mut self.reports)?
+            && let Some(job) = unit.advance(lun, has_handler, &mut self.reports)?
         {
             unit.at_worker = true;
             worker.send(job);
@@ -149,7 +151,7 @@ impl Session for FcSession {
             Ok(_) => command.lun,
             Err(why) => return Err(Refused { command, why }),
         };
-        self.enqueue(lun, tag, Task::Command(command));
+        self.enqueue(lun, tag, Task::Command(command, Clearance::Unchecked));
         Ok(())
     }
 

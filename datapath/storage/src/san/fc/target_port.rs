@@ -41,10 +41,9 @@ impl TargetPort {
         self.devices().filter(|(_, device)| generic_of(device).is_some()).map(|(lun, _)| lun).collect()
     }
 
-    /// The name of a device handler that is attached to one of the LUNs, such as `alua`.
-    pub fn device_handler(&self) -> Option<String> {
-        let mut states = self.devices().map(|(_, device)| device.text("dh_state"));
-        states.find(|state| !state.is_empty() && state != "detached")
+    /// Whether a device handler, such as `alua`, is attached to one of the LUNs.
+    pub fn has_device_handler(&self) -> bool {
+        self.devices().any(|(_, device)| !matches!(device.text("dh_state").as_str(), "" | "detached"))
     }
 
     /// Scans for a LUN that the kernel does not know yet.
@@ -119,8 +118,8 @@ mod tests {
         ]);
         let host = Node(tree.path().to_owned());
         let target = TargetPort::new(&host, host.join("rport-9:0-1")).unwrap();
-        assert_eq!(target.device_handler(), None);
+        assert!(!target.has_device_handler());
         std::fs::write(tree.path().join("rport-9:0-1/target9:0:0/9:0:0:1/dh_state"), "alua\n").unwrap();
-        assert_eq!(target.device_handler().as_deref(), Some("alua"));
+        assert!(target.has_device_handler());
     }
 }

@@ -13,6 +13,7 @@ use twinrail_datapath_sys::{ScsiCompletion, ScsiGeneric};
 
 use super::observed::Observed;
 use super::problem::{Problem, failed};
+use super::recheck::{Clearance, Recheck};
 use super::worker::Job;
 use crate::lock;
 use crate::san::{Report, Tag};
@@ -25,11 +26,13 @@ pub const FILES_PER_LUN: usize = 2;
 /// Longer than Twinrail's own timeouts: the kernel's error handler may reset the HBA, and with it other vHBAs.
 const KERNEL_TIMEOUT_MS: u32 = 2 * 86_400_000;
 const DID_ERROR: u16 = 0x07;
+/// The tag of the unit's own INQUIRY. A home's tags count up from 1.
+const RECHECK: Tag = Tag(u64::MAX);
 
 pub type Device = ScsiGeneric<(Tag, Cdb)>;
 
 pub enum Task {
-    Command(Command),
+    Command(Command, Clearance),
     Function { function: TaskFunction, start_by: Nanos },
 }
 
@@ -39,16 +42,25 @@ pub struct Unit {
     pub queue: VecDeque<(Tag, Task)>,
     /// The worker has a job for this LUN, and the queue waits for it.
     pub at_worker: bool,
+    recheck: Recheck,
 }
 
 impl Unit {
     /// Starts queued tasks in order. Returns a job for the worker, if the next task needs one.
-    pub fn advance(&mut self, lun: Lun, reports: &mut Vec<Report>) -> Result<Option<Job>, Problem> {
+    pub fn advance(&mut self, lun: Lun, has_handler: bool, reports: &mut Vec<Report>) -> Result<Option<Job>, Problem> {
         while let Some(&(tag, ref task)) = self.queue.front().filter(|_| !self.at_worker) {
             match task {
                 _ if self.devices.is_empty() => return Ok(Some(Job::Open(lun))),
-                Task::Command(command) => {
+                Task::Command(_, Clearance::Asked) => break,
+                Task::Command(_, Clearance::Refused) => Report::completed(tag, Recheck::refusal(), reports),
+                Task::Command(command, clearance) => {
                     let Some(device) = self.devices.iter_mut().find(|it| it.has_room()) else { break };
+                    if has_handler && *clearance == Clearance::Unchecked {
+                        let rejection = submit(device, RECHECK, &Recheck::inquiry(lun))?;
+                        self.on_asked(rejection);
+                        continue;
+                    }
+                    self.recheck.skip();
                     reports.extend(submit(device, tag, command)?.map(|response| Report::Completed { tag, response }));
                 }
                 Task::Function { .. } if !self.devices.iter().all(Device::is_idle) => break,
@@ -67,11 +79,23 @@ impl Unit {
         Ok(None)
     }
 
+    /// The INQUIRY covers all commands that have arrived so far. `rejection`: the kernel did not accept it.
+    fn on_asked(&mut self, rejection: Option<Response>) {
+        commands(&mut self.queue).for_each(|(_, clearance)| *clearance = Clearance::Asked);
+        if let Some(answer) = rejection {
+            self.recheck.on_answer(answer, commands(&mut self.queue));
+        }
+    }
+
     pub fn collect(&mut self, lun: Lun, observed: &Mutex<Observed>, reports: &mut Vec<Report>) -> Result<(), Problem> {
         for device in &mut self.devices {
             while let Some(done) = device.complete().map_err(failed("read from an sg device"))? {
                 let (tag, cdb) = done.context;
                 let mut response = response(done)?;
+                if tag == RECHECK {
+                    self.recheck.on_answer(response, commands(&mut self.queue));
+                    continue;
+                }
                 lock(observed).on_response(lun, &cdb, &mut response);
                 Report::completed(tag, response, reports);
             }
@@ -82,7 +106,7 @@ impl Unit {
     /// Answers the tasks of a LUN that does not exist.
     pub fn reject(self, reports: &mut Vec<Report>) {
         reports.extend(self.queue.into_iter().map(|(tag, task)| match task {
-            Task::Command(_) => Report::Completed { tag, response: illegal(SenseCode::LUN_NOT_SUPPORTED) },
+            Task::Command(..) => Report::Completed { tag, response: illegal(SenseCode::LUN_NOT_SUPPORTED) },
             Task::Function { .. } => Report::Managed { tag, answer: TaskAnswer::NoSuchLun },
         }));
     }
@@ -91,9 +115,16 @@ impl Unit {
     pub fn deadline(&self) -> Option<Nanos> {
         self.queue.iter().filter(|_| !self.at_worker).find_map(|(_, task)| match task {
             Task::Function { start_by, .. } => Some(*start_by),
-            Task::Command(_) => None,
+            Task::Command(..) => None,
         })
     }
+}
+
+fn commands(queue: &mut VecDeque<(Tag, Task)>) -> impl Iterator<Item = (&Cdb, &mut Clearance)> {
+    queue.iter_mut().filter_map(|(_, task)| match task {
+        Task::Command(command, clearance) => Some((&command.cdb, clearance)),
+        Task::Function { .. } => None,
+    })
 }
 
 /// Returns a response if the kernel did not accept the command.

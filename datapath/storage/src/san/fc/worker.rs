@@ -104,7 +104,7 @@ fn serve(login: &mut Login<'_>, since: Nanos, jobs: &Receiver<Job>, reporter: &R
     reporter.send(Ok(Done::LoggedIn { target: nexus.target.wwpn, first_lun: nexus.first_lun }))?;
     loop {
         let done = match jobs.recv_timeout(CHECK_EVERY) {
-            Ok(Job::Open(lun)) => open(&nexus.target, lun, reporter)?,
+            Ok(Job::Open(lun)) => open(login, &nexus.target, lun, reporter)?,
             Ok(Job::Reset(lun, tag)) => Some(Done::Reset(lun, tag, reset(&nexus.target, lun)?)),
             Err(RecvTimeoutError::Timeout) => None,
             Err(RecvTimeoutError::Disconnected) => return Ok(()),
@@ -118,7 +118,7 @@ fn serve(login: &mut Login<'_>, since: Nanos, jobs: &Receiver<Job>, reporter: &R
 
 /// Returns a result only if there is no such LUN. Otherwise another thread reports it, because the disk driver of a busy
 /// LUN may take minutes to unbind.
-fn open(target: &TargetPort, lun: Lun, reporter: &Reporter) -> Result<Option<Done>, Problem> {
+fn open(login: &Login<'_>, target: &TargetPort, lun: Lun, reporter: &Reporter) -> Result<Option<Done>, Problem> {
     match target.scan(lun) {
         Err(Problem::LunOutOfRange) => return Ok(Some(Done::OutOfRange(lun))),
         scanned => scanned?,
@@ -127,6 +127,7 @@ fn open(target: &TargetPort, lun: Lun, reporter: &Reporter) -> Result<Option<Don
     if devices.is_empty() {
         return Ok(Some(Done::Opened(lun, devices)));
     }
+    login.look_for_handler(target);
     let (target, reporter) = (target.clone(), reporter.clone());
     let unbind = move || {
         target.unbind_disk(lun);
