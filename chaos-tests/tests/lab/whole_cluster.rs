@@ -8,7 +8,7 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 use twinrail_lab::cluster::ELECTS_WITHIN;
 use twinrail_lab::scenario::{deploy_lines, network_lines};
-use twinrail_lab::{Lab, Layout};
+use twinrail_lab::{Cli, Lab, Layout};
 
 use crate::harness::{in_lab, with_cards, with_traffic};
 use crate::steps::{
@@ -27,9 +27,11 @@ fn everything_is_there_after_all_power_was_lost() -> Result<()> {
         for name in names.iter().chain(&servers) {
             lab.power_cut(name)?;
         }
-        for name in servers.iter().chain(&names) {
+        for name in servers.iter().chain(&names[..2]) {
             lab.power_on(name)?;
         }
+        a_pool_skips_the_gateway(&lab.cli(&names[0])?)?;
+        lab.power_on(&names[2])?;
         let cli = lab.any_cli()?;
         cli.wait_for_cluster(ELECTS_WITHIN, |cluster| names.iter().all(|name| cluster.is_alive(name)))?;
         let after = cli.wait_for_homes(ELECTS_WITHIN)?;
@@ -48,6 +50,16 @@ fn everything_is_there_after_all_power_was_lost() -> Result<()> {
         cards.iter().try_for_each(|card| card_is_back(lab, card)).context("after the power came back")?;
         lab.check_flights().map(drop)
     })
+}
+
+/// That is a rule of a later release, and the restarted directors have not heard which release the third one runs.
+fn a_pool_skips_the_gateway(cli: &Cli) -> Result<()> {
+    cli.wait_for_cluster(ELECTS_WITHIN, |cluster| !cluster.leader().is_empty())?;
+    cli.run("pool create ips --ip-range 10.70.0.1-10.70.0.9/24")?;
+    cli.run("profile create shop --vnic eth0,lan=prod,mac-pool=macs,ip-pool=ips,route=default@10.70.0.1")?;
+    let shown = cli.run("vnic show shop/eth0")?;
+    ensure!(shown.contains("10.70.0.2/24"), "{shown}");
+    cli.run("profile delete shop").map(drop)
 }
 
 /// Two of three machines are reinstalled and start first. They do not form a cluster, and the third machine's state is
