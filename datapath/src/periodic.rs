@@ -14,11 +14,18 @@ pub(crate) struct Periodic {
 impl Periodic {
     /// Calls `work` at once and then after each interval, with the number of the round.
     pub fn start(name: &str, interval: Duration, mut work: impl FnMut(u64) + Send + 'static) -> io::Result<Self> {
+        Self::with_own_pace(name, move |round| {
+            work(round);
+            interval
+        })
+    }
+
+    /// Like [`Self::start`], but `work` returns the interval until its next round.
+    pub fn with_own_pace(name: &str, mut work: impl FnMut(u64) -> Duration + Send + 'static) -> io::Result<Self> {
         let (stop, stopped) = sync_channel(1);
         let thread = std::thread::Builder::new().name(name.into()).spawn(move || {
             for round in 0.. {
-                work(round);
-                if stopped.recv_timeout(interval) != Err(RecvTimeoutError::Timeout) {
+                if stopped.recv_timeout(work(round)) != Err(RecvTimeoutError::Timeout) {
                     return;
                 }
             }

@@ -6,12 +6,13 @@ use anyhow::{Context, Result, ensure};
 use twinrail_lab::array::Array;
 use twinrail_lab::card::Card;
 use twinrail_lab::flow::{Flow, GREEDY};
+use twinrail_lab::layout::LAN_HOST;
 use twinrail_lab::links::Direction;
 use twinrail_lab::meter::record;
 use twinrail_lab::scenario::{network_lines, wait_until};
 use twinrail_lab::storage::{PROFILE, SAN, TARGET, VHBA, storage_lines};
 use twinrail_lab::{Cli, Lab, Layout, Segment};
-use twinrail_proto::domain::DirectorRole;
+use twinrail_proto::domain::{DirectorRole, Rail};
 
 use crate::harness::in_lab;
 
@@ -37,7 +38,8 @@ fn a_policy_from_a_template_limits_a_vnic_and_a_vhba_until_it_is_removed() -> Re
         update_applies_to_running_traffic(lab, &cli, &card)?;
         excessive_guarantee_is_refused(&cli)?;
         remove_policy(lab, &cli)?;
-        foreign_qdisc_stays(lab, &cli)
+        foreign_qdisc_stays(lab, &cli)?;
+        disk_gets_a_share_without_a_policy(lab, &cli, &card)
     })
 }
 
@@ -154,4 +156,28 @@ fn foreign_qdisc_stays(lab: &Lab, cli: &Cli) -> Result<()> {
     let qdisc = lab.root_qdisc("s1", b)?;
     ensure!(qdisc.contains("pfifo 1:"), "the operator's qdisc was replaced by {qdisc}");
     Ok(())
+}
+
+fn disk_gets_a_share_without_a_policy(lab: &mut Lab, cli: &Cli, card: &Card) -> Result<()> {
+    const RAIL_MBPS: u32 = 40;
+    let rail = Segment::Rail(Rail::A);
+    lab.cap_link("s1", rail, RAIL_MBPS)?;
+    cli.run(&format!("server update s1 --rail-speed {RAIL_MBPS}Mbps"))?;
+    let export = lab.export(cli, 1)?;
+    lab.cut_rail(Rail::B)?;
+    wait_until(DONE_WITHIN, "the LAN on rail A", || Ok(lab.script("s1", &format!("ping -c1 -W1 {LAN_HOST}")).is_ok()))?;
+
+    let flood = Flow::udp(lab, card, Direction::Receive, 1400)?;
+    let disk = Flow::disk(&export, Direction::Receive)?;
+    flood.offer(2 * RAIL_MBPS);
+    disk.offer(GREEDY);
+    wait_until(DONE_WITHIN, "the server to notice the flood", || lab.has_htb("s1", rail))?;
+    wait_until(3 * DONE_WITHIN, "a third of the rail for the disk", || {
+        Ok(record([&disk.meter()], Duration::from_secs(1))?[0].mean_mbps() > f64::from(RAIL_MBPS / 3))
+    })?;
+
+    drop((flood, disk));
+    lab.layout.directors_and_servers().iter().try_for_each(|machine| {
+        wait_until(3 * DONE_WITHIN, "the default qdisc to return", || Ok(!lab.has_htb(machine, rail)?))
+    })
 }

@@ -96,6 +96,10 @@ impl Classes {
         self.table.is_some()
     }
 
+    pub(super) fn is_on_demand(&self) -> bool {
+        self.table.as_ref().is_some_and(|table| table.on_demand)
+    }
+
     /// `same_binding`: the frames that the vNIC has queued may stay. Otherwise it gets a new class.
     pub fn add_vnic(&mut self, id: AdapterId, former: &Self, same_binding: bool, port: Option<String>, to: Receiver) {
         self.add(Owner::Adapter(id), (former, same_binding), port, to);

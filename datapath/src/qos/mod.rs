@@ -13,6 +13,7 @@
 //! * `classes` assigns the classes of a table. `plan` computes their rates and queue sizes.
 //! * `grant` protects the switch port in front of a receiver, where several senders meet.
 //! * `shaper` keeps the kernel in line with the plan, through one `link` for each device.
+//! * `load` decides when a rail is shaped although the cluster uses no policy.
 //! * `pacer` enforces limits on RDMA rails, which bypass qdiscs.
 //!
 //! The queues come after the lease and binding checks, so a queue is flushed when its lease or binding ends.
@@ -20,6 +21,7 @@
 mod classes;
 mod grant;
 mod link;
+mod load;
 mod pacer;
 mod plan;
 mod shaper;
@@ -41,6 +43,8 @@ pub(crate) use socket::SocketClass;
 /// The QoS settings of one machine.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct QosTable {
+    /// The cluster uses no policy. A rail is then shaped only while it is full and has disks, or sends to such a rail.
+    pub on_demand: bool,
     /// Overrides the speed that the rail devices report.
     pub rail_mbps: Option<u32>,
     /// Overrides the speeds of LAN ports, by device name.

@@ -1,15 +1,17 @@
-//! The shaper, which applies a table's classes to the machine's links. While QoS is on, its thread follows grants,
-//! the lease and the servers' choices of director.
+//! The shaper, which applies a table's classes to the machine's links. Its thread follows grants, the lease and the
+//! servers' choices of director. Without a policy, it also watches the load of the rails.
 
 use std::collections::BTreeMap;
+use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use twinrail_datapath_sys::{device_of_address, monotonic_ns};
+use twinrail_datapath_sys::{device_of_address, link_speed, monotonic_ns};
 use twinrail_proto::domain::{Rail, RailAddresses};
 
 use super::classes::{Member, Owner};
 use super::link::{Link, remove_abandoned_qdiscs};
+use super::load::{HOLD, Load};
 use super::plan::Demand;
 use super::{Bottleneck, Classes, NotEnforced, OwnGrants, QosLink, QosProblem, QosStatus};
 use crate::config::RailsConfig;
@@ -23,6 +25,8 @@ use crate::tempo::SharedTempo;
 
 /// Half of the default hello interval, since each delay makes the grants oscillate more.
 const ROUND: Duration = Duration::from_millis(5);
+/// While no link is shaped.
+const IDLE_ROUND: Duration = Duration::from_millis(250);
 const AUDIT_INTERVAL: Nanos = 1_000_000_000;
 
 pub(crate) struct Shaper {
@@ -42,7 +46,12 @@ struct State {
     classes: Arc<Classes>,
     /// No frame is forwarded by an earlier table any more, so its classes can be removed.
     settled: bool,
+    /// QoS was switched on or off, or between policies and shaping on demand, since the last `settle`.
+    has_new_mode: bool,
     rail_devices: [Option<String>; 2],
+    /// Without a policy: the rails that are shaped now, and those of them that are full themselves.
+    is_shaped: [bool; 2],
+    is_full: [bool; 2],
     /// By device name.
     links: BTreeMap<String, Link>,
     /// A device may have an HTB that is no longer needed.
@@ -60,7 +69,10 @@ impl Shaper {
             tempo: Arc::clone(&shared.tempo),
             classes: Arc::default(),
             settled: false,
+            has_new_mode: false,
             rail_devices: [None, None],
+            is_shaped: [false; 2],
+            is_full: [false; 2],
             links: BTreeMap::new(),
             untidy: true,
         };
@@ -70,7 +82,8 @@ impl Shaper {
     /// Creates the classes of a table. Call it before the table forwards its first frame.
     pub fn prepare(&self, classes: &Arc<Classes>) {
         let mut state = lock(&self.state);
-        if classes.is_on() && !state.classes.is_on() {
+        if (classes.is_on(), classes.is_on_demand()) != (state.classes.is_on(), state.classes.is_on_demand()) {
+            state.has_new_mode = true;
             state.find_rails();
         }
         (state.classes, state.settled) = (Arc::clone(classes), false);
@@ -83,17 +96,17 @@ impl Shaper {
         let mut state = lock(&self.state);
         state.settled = true;
         state.apply(true);
-        if std::mem::take(&mut state.untidy) {
-            remove_abandoned_qdiscs();
-        }
+        state.tidy();
+        let has_new_mode = std::mem::take(&mut state.has_new_mode);
         let (is_on, grants) = (state.classes.is_on(), Arc::clone(&state.grants));
         drop(state);
         let mut thread = lock(&self.thread);
-        if !is_on {
+        if has_new_mode {
             *thread = None;
             *lock(&self.status) = QosStatus::default();
             Rail::ALL.into_iter().for_each(|rail| grants.set(rail, None));
-        } else if thread.is_none() {
+        }
+        if is_on && thread.is_none() {
             *thread = self.start().inspect_err(|error| tracing::error!(%error, "cannot start the QoS thread")).ok();
         }
     }
@@ -103,28 +116,62 @@ impl Shaper {
     }
 
     fn start(&self) -> std::io::Result<Periodic> {
-        let (state, status, mut next_audit) = (Arc::clone(&self.state), Arc::clone(&self.status), 0);
-        Periodic::start("qos", ROUND, move |round| {
+        let (state, status) = (Arc::clone(&self.state), Arc::clone(&self.status));
+        let mut loads = <[Load; 2]>::default();
+        let mut next_look = 0;
+        let mut next_audit = 0;
+        Periodic::with_own_pace("qos", move |round| {
             if round == 0 {
                 Priority::Serving.take();
             }
-            let (mut state, now) = (lock(&state), monotonic_ns());
+            let now = monotonic_ns();
+            if now >= next_look {
+                next_look = now + IDLE_ROUND.as_nanos() as Nanos;
+                follow_load(&state, &mut loads, now);
+            }
+            let mut state = lock(&state);
+            let is_idle = state.classes.is_on_demand() && state.is_shaped == [false; 2];
             if now >= next_audit {
                 next_audit = now + AUDIT_INTERVAL;
-                *lock(&status) = state.audit(now);
+                *lock(&status) = if is_idle { QosStatus::default() } else { state.audit(now) };
             }
             state.grant();
             state.apply(true);
+            if is_idle { IDLE_ROUND } else { ROUND }
         })
     }
 }
 
-/// A director removes its qdiscs. A server's traffic outlives its agent, so its classes stay, without the grants.
+/// The counters are read without the lock, for which a failover's new table may be waiting.
+fn follow_load(state: &Mutex<State>, loads: &mut [Load; 2], now: Nanos) {
+    let (classes, addresses) = {
+        let state = lock(state);
+        (Arc::clone(&state.classes), state.addresses)
+    };
+    let Some(table) = classes.table.as_ref().filter(|table| table.on_demand) else { return };
+    let has_disks = !table.vhbas.is_empty();
+    let is_full =
+        Rail::ALL.map(|rail| has_disks && loads[rail.index()].is_full(addresses.on(rail), table.rail_mbps, now));
+    // Only a full rail states a grant. That of a machine that has lost power would last forever.
+    let has_full_receiver = |rail: Rail| {
+        let mut receivers = classes.members.values().filter_map(|member| (member.receiver)());
+        receivers.any(|peer| {
+            let path = &peer.paths[rail.index()];
+            path.grant().is_some() && now < path.last_heard.load(Relaxed) + HOLD
+        })
+    };
+    let is_shaped = Rail::ALL.map(|rail| is_full[rail.index()] || has_full_receiver(rail));
+    lock(state).shape(is_shaped, is_full);
+}
+
+/// A director removes its qdiscs. A server's traffic outlives its agent, so the classes of policies stay, without
+/// the grants.
 impl Drop for Shaper {
     fn drop(&mut self) {
         lock(&self.thread).take();
         let mut state = lock(&self.state);
-        if state.lease.is_some() && !std::mem::take(&mut state.links).is_empty() {
+        let is_outlived = state.lease.is_none() && !state.classes.is_on_demand();
+        if !is_outlived && !std::mem::take(&mut state.links).is_empty() {
             remove_abandoned_qdiscs();
         }
         state.apply(false);
@@ -132,6 +179,22 @@ impl Drop for Shaper {
 }
 
 impl State {
+    fn shape(&mut self, is_shaped: [bool; 2], is_full: [bool; 2]) {
+        self.is_full = is_full;
+        if std::mem::replace(&mut self.is_shaped, is_shaped) != is_shaped {
+            self.find_rails();
+            self.choose_links();
+            self.apply(true);
+            self.tidy();
+        }
+    }
+
+    fn tidy(&mut self) {
+        if std::mem::take(&mut self.untidy) {
+            remove_abandoned_qdiscs();
+        }
+    }
+
     fn find_rails(&mut self) {
         for (rail, known) in Rail::ALL.into_iter().zip(&mut self.rail_devices) {
             *known = device_of_address(self.addresses.on(rail)).unwrap_or_default().or(known.take());
@@ -153,8 +216,11 @@ impl State {
             // HTB puts all queues of a device behind one lock. A rail needs it in any case, to follow the grants.
             let ports = self.classes.ports.iter().filter(|port| self.classes.has_rates_on(port));
             let ports = ports.map(|it| (it, (QosLink::Port, table.port_mbps.get(it).copied())));
-            let rails =
-                self.rails().filter(|it| it.2.is_none()).map(|it| (it.1, (QosLink::Rail(it.0), table.rail_mbps)));
+            let is_shaped = |rail: Rail| !table.on_demand || self.is_shaped[rail.index()];
+            let rails = self.rails().filter(|(rail, _, obstacle)| obstacle.is_none() && is_shaped(*rail));
+            // Without guarantees to keep, a director and a server on one machine need not halve their NIC.
+            let mbps = |device: &str| table.rail_mbps.or_else(|| table.on_demand.then(|| link_speed(device))?);
+            let rails = rails.map(|(rail, device, _)| (device, (QosLink::Rail(rail), mbps(device))));
             let open = |(device, (role, mbps)): (&String, _)| {
                 let mut link = former.remove(device).unwrap_or_else(|| Link::open(device, role));
                 (link.role, link.configured_mbps) = (role, mbps);
@@ -191,7 +257,9 @@ impl State {
 
     fn grant(&mut self) {
         for (rail, device) in Rail::ALL.into_iter().zip(&self.rail_devices) {
-            let link = device.as_ref().and_then(|it| self.links.get_mut(it));
+            // A rail that is shaped for a receiver's sake states no grant, or two machines would keep each other shaped.
+            let grants = !self.classes.is_on_demand() || self.is_full[rail.index()];
+            let link = device.as_ref().filter(|_| grants).and_then(|it| self.links.get_mut(it));
             self.grants.set(rail, link.and_then(|it| it.grant(self.tempo.hello_interval())));
         }
     }
@@ -226,6 +294,10 @@ impl State {
             if let (Owner::Adapter(id), Some(1..)) = (owner, member.class.pacer.as_ref().map(|it| it.delay(now))) {
                 status.adapters.entry(*id).or_default().on_rails = Some(Bottleneck::Limit);
             }
+        }
+        if self.classes.is_on_demand() {
+            // They are about policies. An operator's own qdisc or an unknown speed is no fault without one.
+            status.problems.clear();
         }
         status
     }

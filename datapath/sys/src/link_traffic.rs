@@ -12,6 +12,7 @@ const IFLA_STATS_LINK_64: u16 = 1;
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct LinkTraffic {
     pub rx_packets: u64,
+    pub tx_packets: u64,
     pub rx_bytes: u64,
     pub tx_bytes: u64,
 }
@@ -27,6 +28,6 @@ pub fn link_traffic(index: i32) -> io::Result<LinkTraffic> {
         acknowledged(&answer)?;
     }
     let stats = find_attribute(answer.get(message.len()..).unwrap_or_default(), IFLA_STATS_LINK_64).unwrap_or_default();
-    let [rx_packets, rx_bytes, tx_bytes] = [0, 16, 24].map(|at| u64::from_ne_bytes(field(stats, at)));
-    Ok(LinkTraffic { rx_packets, rx_bytes, tx_bytes })
+    let [rx_packets, tx_packets, rx_bytes, tx_bytes] = [0, 8, 16, 24].map(|at| u64::from_ne_bytes(field(stats, at)));
+    Ok(LinkTraffic { rx_packets, tx_packets, rx_bytes, tx_bytes })
 }

@@ -40,7 +40,7 @@ pub struct Heard {
     pub vhbas: BTreeMap<AdapterId, AssignedVhba>,
     pub plans: Plans,
     pub prepared: Vec<wire::AssignedProfile>,
-    pub qos: Option<QosTable>,
+    pub qos: QosTable,
     /// None: each machine goes by its configuration.
     pub timing: Option<Timing>,
 }
@@ -62,8 +62,9 @@ pub fn read(message: wire::DirectorMessage, vm_user: VmUser) -> Result<Heard, Me
         server_lease: _,
         lacks_quorum_lease: _,
         qos,
+        rail_mbps,
     } = message;
-    let qos = qos.map(|it| read_qos(it, &profiles));
+    let qos = read_qos(qos, rail_mbps, &profiles);
     let (mut devices, mut vhbas) = (BTreeMap::new(), BTreeMap::new());
     let mut plans = Plans::new();
     for it in &profiles {
@@ -122,16 +123,16 @@ pub fn held(message: &wire::DirectorMessage) -> Vec<wire::HeldAdapter> {
     held
 }
 
-fn read_qos(
-    wire::AssignedQos { rail_mbps, policies }: wire::AssignedQos,
-    profiles: &[wire::AssignedProfile],
-) -> QosTable {
+fn read_qos(qos: Option<wire::AssignedQos>, rail_mbps: Option<u32>, profiles: &[wire::AssignedProfile]) -> QosTable {
+    let on_demand = qos.is_none();
+    let wire::AssignedQos { rail_mbps, policies } = qos.unwrap_or(wire::AssignedQos { rail_mbps, ..<_>::default() });
     let policy = |(id, wire::assigned_qos::Policy { min_mbps, max_mbps, burst_kib, priority })| {
         (AdapterId(id), AdapterQos { min_mbps, max_mbps, burst_kib, priority: u8::try_from(priority).unwrap_or(0) })
     };
     let home = |it: &wire::AssignedVhba| Some((AdapterId(it.adapter), it.home.parse().ok()?));
     let vhbas = profiles.iter().flat_map(|it| &it.vhbas).filter_map(home).collect();
-    QosTable { rail_mbps, port_mbps: BTreeMap::new(), policies: policies.into_iter().map(policy).collect(), vhbas }
+    let policies = policies.into_iter().map(policy).collect();
+    QosTable { on_demand, rail_mbps, port_mbps: BTreeMap::new(), policies, vhbas }
 }
 
 fn read_timing(timing: wire::Timing) -> Timing {

@@ -365,8 +365,8 @@ impl Runner {
                 self.disabled.clear();
             }
             self.devices = heard.devices;
-            changed |= self.qos != heard.qos;
-            self.qos = heard.qos;
+            changed |= self.qos.as_ref() != Some(&heard.qos);
+            self.qos = Some(heard.qos);
             self.attacher.has.lock().clone_from(&has);
             self.assigned_vhbas = Some(heard.vhbas);
             self.arrivals.assign(heard.prepared);

@@ -257,6 +257,7 @@ async fn push(
                 && last.directors == message.directors
                 && last.timing == message.timing
                 && last.qos == message.qos
+                && last.rail_mbps == message.rail_mbps
                 && last.lacks_quorum_lease == message.lacks_quorum_lease
                 && has_same_keys(last, &message)
         });

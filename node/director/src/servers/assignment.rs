@@ -30,6 +30,7 @@ pub fn assignment(core: &Core, server: &Name) -> DirectorMessage {
         founded: state.founded_at().unwrap_or_default(),
         timing: state.timing().map(timing),
         qos: state.is_qos_active().then(|| qos(&state, server)),
+        rail_mbps: state.configured_speed(&Link::ServerRail(server.clone())),
         lacks_quorum_lease: !core.control.read(|control| control.has_told_lease()),
         ..DirectorMessage::default()
     }

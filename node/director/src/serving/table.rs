@@ -27,7 +27,7 @@ pub fn director_table(state: &State, members: &Members, own: &Name, stands_by: b
         directors: directors.map(|(name, member)| Peer { name: name.clone(), rails: member.rails }).collect(),
         servers: servers.map(|(name, rails)| Peer { name: name.clone(), rails }).collect(),
         lans: lans.map(|(lan, device)| LanPort { lan: lan.clone(), device: device.clone() }).collect(),
-        qos: state.is_qos_active().then(|| qos_table(state, own, &adapters)),
+        qos: Some(qos_table(state, own, &adapters)),
         adapters,
     }
 }
@@ -47,6 +47,7 @@ fn qos_table(state: &State, own: &Name, vnics: &[DirectorAdapter]) -> QosTable {
     let adapters = vnics.iter().map(|it| &it.id).chain(vhbas.keys()).filter_map(|id| state.adapter(*id));
     let ports = state.lans().values().filter_map(|it| it.value.port_mbps.and(it.value.uplinks.get(own)));
     QosTable {
+        on_demand: !state.is_qos_active(),
         rail_mbps: state.configured_speed(&Link::DirectorRail(own.clone())),
         port_mbps: ports.filter_map(|it| Some((it.clone(), state.configured_speed(&Link::port(own, it))?))).collect(),
         policies: adapters.filter_map(|(_, it)| adapter_qos(state, &it)).collect(),

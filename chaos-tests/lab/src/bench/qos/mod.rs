@@ -1,6 +1,6 @@
 //! Guarantees and limits on congested links, beside a control: the same run without QoS policies.
 //!
-//! Every run has a new lab, because congestion without QoS can destabilise the cluster.
+//! Every run has a new lab, because congestion can destabilise the cluster.
 
 mod figures;
 mod scene;
@@ -31,7 +31,7 @@ pub struct QosOptions {
 pub fn run(options: &QosOptions, sides: Sides) -> Result<()> {
     let [(_, vnic), (_, disk)] = GUARANTEES;
     println!("QoS: links of {LINK_MBPS} Mb/s, MTU {MTU}; a vNIC is guaranteed {vnic} Mb/s and a disk {disk} Mb/s");
-    let columns = [sides.twinrail.then_some(("with QoS", true)), sides.others.then_some(("without QoS", false))];
+    let columns = [sides.twinrail.then_some(("with policies", true)), sides.others.then_some(("by default", false))];
     let (names, policies): (Vec<&str>, Vec<bool>) = columns.into_iter().flatten().unzip();
     let mut results = Vec::new();
     for scene in if options.scene.is_empty() { Scene::value_variants() } else { &options.scene } {

@@ -106,6 +106,7 @@ impl Scene {
             cli.run(&format!("profile create neighbour-{number}"))?;
             neighbours.push(deploy_vnic(lab, &format!("neighbour-{number}"), &format!("eth{number}"), *place)?);
         }
+        self.state_speeds(lab, &cli)?;
         if with_qos {
             self.apply_policies(lab, &cli)?;
         }
@@ -126,17 +127,21 @@ impl Scene {
         lab.layout.director_names().iter().try_for_each(|director| lab.cap_link(director, Segment::Lan, port_mbps))
     }
 
-    fn apply_policies(self, lab: &Lab, cli: &Cli) -> Result<()> {
+    /// A veth reports 10 Gb/s, whatever its cap is.
+    fn state_speeds(self, lab: &Lab, cli: &Cli) -> Result<()> {
         let (rail_mbps, port_mbps) = self.speeds();
         for (noun, names) in [("director", &lab.layout.director_names()), ("server", &lab.layout.servers)] {
             cli.run_all(names.iter().map(|name| format!("{noun} update {name} --rail-speed {rail_mbps}Mbps")))?;
         }
+        cli.run(&format!("lan update prod --port-speed {port_mbps}Mbps")).map(drop)
+    }
+
+    fn apply_policies(self, lab: &Lab, cli: &Cli) -> Result<()> {
         let [vnic, disk] = GUARANTEES.map(|(_, mbps)| match self {
             Self::Limit => format!("--max {LIMIT_MBPS}Mbps"),
             _ => format!("--min {mbps}Mbps"),
         });
         cli.run_all([
-            format!("lan update prod --port-speed {port_mbps}Mbps"),
             format!("qos create network {vnic}"),
             format!("qos create disk {disk}"),
             format!("vnic update {PROFILE}/eth0 --qos network --wait"),
