@@ -57,14 +57,21 @@ impl Keys {
         if !mode.has_keys() {
             return Ok(open);
         }
-        if !Credentials::exist_in(&folder) {
-            return Err(AgentError::NotJoined { folder, server: config.name.clone() });
-        }
+        Self::check_joined(config)?;
         let credentials = Arc::new(Credentials::read(&folder)?);
         let dial = Dial::tls_for_agent(Connector::new(Trust::Client(credentials.clone()))?);
         let read = |name| std::fs::read(folder.join(name)).unwrap_or_default();
         let rail_keys = read_rail_keys(&read(files::RAIL_KEY), &read(files::OTHER_RAIL_KEY));
         Ok(Self { dial, credentials: Some(credentials), rail_keys, ..open })
+    }
+
+    /// Fails if the configuration needs keys that the server does not have yet.
+    pub fn check_joined(config: &ServerConfig) -> Result<(), AgentError> {
+        let folder = config.security_dir();
+        if config.mode().has_keys() && !Credentials::exist_in(&folder) {
+            return Err(AgentError::NotJoined { folder, server: config.name.clone() });
+        }
+        Ok(())
     }
 
     /// Takes what a director sends beside an assignment. Returns whether the keys for the rails have changed.

@@ -121,6 +121,8 @@ async fn run_until_told(
     devices: Option<Box<dyn Devices>>,
     launch: Option<Launch>,
 ) -> Result<(), AgentError> {
+    // A server that has not joined leaves no state behind, so its disk can still be cloned.
+    Keys::check_joined(&config)?;
     let machine_id = machine_id(&config.state_dir)?;
     let _lock = lock(&config.state_dir, LINGERS).await?;
     let launch = OptionFuture::from(launch.map(|launch| launch.settle(&machine_id))).await;
