@@ -125,6 +125,8 @@ fn add_second_profile(storage: &mut Storage, link: &Path) -> Result<PathBuf> {
     dd(format!("if={} of=/dev/null iflag=direct", second.display()))?;
     ensure!(dd(format!("if=/dev/zero of={} oflag=direct", second.display())).is_err(), "a second profile wrote");
     wait_for_problem(&cli, "REASON_DISK_HAS_WRITER")?;
+    let shown = cli.run("vhba show second/hba0")?;
+    ensure!(shown.contains("writes to the same disk"), "{shown}");
     Ok(second)
 }
 

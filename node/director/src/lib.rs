@@ -78,6 +78,7 @@ pub use recovery::report::Report;
 pub use run::run;
 pub use servers::devices::missing_luns;
 pub use servers::hub::VhbaReport;
+pub(crate) use servers::lun_rules::write_refusal;
 pub use serving::frame_path::FramePath;
 pub use status::{AdapterCounts, ClusterStatus, DirectorStatus, PathStatus, UplinkStatus};
 pub(crate) use traffic::history::Subject as HistorySubject;

@@ -15,7 +15,7 @@ use twinrail_storage::san::iscsi::initiator_name;
 use super::Api;
 use super::bandwidth::guarantee_problem;
 use super::call::Head;
-use crate::{VhbaReport, missing_luns};
+use crate::{VhbaReport, missing_luns, write_refusal};
 
 impl Api {
     /// Of an adapter of this profile.
@@ -124,7 +124,7 @@ impl Api {
                 .iter()
                 .find(|lun| matches!(lun.reason(), Reason::LunMissing | Reason::VolumeChanged | Reason::ClaimPending));
             let held = held.map(|lun| (lun.reason(), format!("LUN {}: {}", lun.lun, lun.problem)));
-            vhba.luns = luns.into_iter().map(|lun| write_lun(lun, profile, adapter)).collect();
+            vhba.luns = luns.into_iter().map(|lun| write_lun(lun, state, profile, adapter)).collect();
             vhba.path = Some(write_path(path, vhba.home.as_ref()));
             if let Some((reason, problem)) = held.or(not_shown(vhba).map(|text| (Reason::LunMissing, text)))
                 && let Some(device) = vhba.device.as_mut().filter(|it| it.state() == v1::DeviceState::Up)
@@ -270,7 +270,13 @@ fn write_device(state: v1::DeviceState, v1::Problem { reason, text }: v1::Proble
     v1::Device { state: state.into(), problem: text, reason, ..Default::default() }
 }
 
-fn write_lun(lun: internal::Lun, profile: Option<&Profile>, adapter: AdapterId) -> v1::VhbaLun {
+fn write_lun(mut lun: internal::Lun, state: &State, profile: Option<&Profile>, adapter: AdapterId) -> v1::VhbaLun {
+    if lun.problem.is_empty()
+        && let Some(cause) = profile.and_then(|profile| write_refusal(state, profile, adapter, &lun))
+    {
+        lun.problem = format!("writes fail: {cause}");
+        lun.set_reason(Reason::DiskHasWriter);
+    }
     let internal::Lun {
         lun,
         octets,

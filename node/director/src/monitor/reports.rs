@@ -6,12 +6,11 @@ use std::time::Duration;
 use futures::future::join_all;
 use serde::{Deserialize, Serialize};
 use twinrail_datapath::Machine;
-use twinrail_proto::domain::{AdapterId, ClusterProblem, MAX_LUNS, Name, PathGrades, Profile, Rail, Vhba};
+use twinrail_proto::domain::{AdapterId, ClusterProblem, Name, PathGrades, Profile, Rail, Vhba};
 use twinrail_proto::grpc::convert::read_path_grades;
 use twinrail_proto::grpc::internal::v1::Lun;
 use twinrail_proto::grpc::internal::v1::monitor_service_client::MonitorServiceClient;
 use twinrail_proto::grpc::v1::{ApplicationState, ApplicationStatus, Reason, StepState};
-use twinrail_raft_store::state::LunRefusal;
 use twinrail_raft_store::state::{State, Versioned};
 
 use super::shared::Snapshot;
@@ -22,7 +21,7 @@ use crate::problems::profiles::network_of;
 use crate::raft::{MAX_MESSAGE, decode, encode};
 use crate::servers::devices::missing_luns;
 use crate::servers::hub::VhbaReport;
-use crate::servers::lun_rules::found_lun;
+use crate::servers::lun_rules::write_refusal;
 
 /// A director answers from memory.
 const TIMEOUT: Duration = Duration::from_secs(1);
@@ -164,8 +163,14 @@ fn profile_report(cluster: &Cluster, state: &State, found: &Versioned<Profile>, 
     for vhba in profile.vhbas.values() {
         if let Some(seen) = cluster.vhba(server, vhba.id) {
             add_disks(&mut report, vhba, &seen);
-            let refused = seen.luns.iter().filter(|lun| lun.was_refused);
-            report.warnings.extend(refused.filter_map(|lun| refusal(state, profile, vhba, lun)));
+            let refusal = |lun: &Lun| {
+                let cause = write_refusal(state, profile, vhba.id, lun)?;
+                Some(Cause::new(
+                    Reason::DiskHasWriter,
+                    format!("writes to LUN {} of {} fail: {cause}", lun.lun, vhba.name),
+                ))
+            };
+            report.warnings.extend(seen.luns.iter().filter_map(refusal));
         }
     }
     if let Some(status) = cluster.application_status(state, found) {
@@ -177,7 +182,9 @@ fn profile_report(cluster: &Cluster, state: &State, found: &Versioned<Profile>, 
 
 fn add_disks(report: &mut ProfileReport, vhba: &Vhba, VhbaReport { luns, path }: &VhbaReport) {
     let failing_lun = path.failing_luns.first().copied();
-    report.disks.insert(vhba.id, DiskCounters { completed: path.commands, errors: path.errors, failing_lun });
+    let has_refused = luns.iter().any(|lun| lun.was_refused);
+    let counters = DiskCounters { completed: path.commands, errors: path.errors, failing_lun, has_refused };
+    report.disks.insert(vhba.id, counters);
     let mask = vhba.luns.mask.iter().map(|lun| lun.get().into());
     if let Some(text) = missing_luns(&vhba.wwpn, mask, |number| luns.iter().any(|lun| lun.lun == number)) {
         report.faults.entry(vhba.id).or_insert(Cause::new(Reason::LunMissing, text));
@@ -193,16 +200,6 @@ fn add_disks(report: &mut ProfileReport, vhba: &Vhba, VhbaReport { luns, path }:
             _ => report.warnings.push(Cause::new(Reason::LunUnusable, text)),
         }
     }
-}
-
-/// Why a LUN has refused writes, if the cause still exists.
-fn refusal(state: &State, profile: &Profile, vhba: &Vhba, lun: &Lun) -> Option<Cause> {
-    let cause = match state.check_lun_claim(profile, &found_lun(vhba.id, lun)).err()? {
-        LunRefusal::Writer(writer) => format!("profile {} writes to the same disk", writer.name),
-        LunRefusal::TooMany => format!("the vHBA has records of {MAX_LUNS} other LUNs; hide some with `--luns`"),
-        LunRefusal::OtherVolume => return None,
-    };
-    Some(Cause::new(Reason::DiskHasWriter, format!("writes to LUN {} of {} fail: {cause}", lun.lun, vhba.name)))
 }
 
 fn application(profile: &Profile, status: &ApplicationStatus) -> Application {

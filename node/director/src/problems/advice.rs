@@ -38,7 +38,8 @@ fn template(reason: Reason) -> Option<&'static str> {
         UplinkDown => "Check the cables, the switch or array, and the port that is configured as the uplink.",
         NoSuccessor | NoHome => "Start, resume or repair a director that has an uplink to the LAN or SAN.",
         ServerOffline => {
-            "Check the power, the rails and the agent of NAME. Or switch it off, and run `twinrail server evacuate NAME`."
+            "Check the power, the rails and the agent of NAME. Or switch it off, and run `twinrail server confirm-off NAME` \
+             and `twinrail server evacuate NAME`."
         }
         AgentNotAttached => "Run `twinrail server status` on NAME, and read the agent's log.",
         SanSessionFailed => {

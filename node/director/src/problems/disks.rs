@@ -31,7 +31,7 @@ impl DiskWatch {
         let profiles = observed.servers.values().flat_map(|server| server.profiles.values());
         for (id, &counters) in profiles.flat_map(|profile| &profile.disks) {
             let mut disk = previous.get(id).copied().unwrap_or(Disk { counters, last_error: None, last_progress: now });
-            if counters.errors > disk.counters.errors {
+            if counters.errors > disk.counters.errors && !counters.has_refused {
                 disk.last_error = Some(now);
             }
             let is_idle = observed.sessions.get(id).is_none_or(|session| session.outstanding == 0);

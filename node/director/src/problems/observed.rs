@@ -132,6 +132,8 @@ pub struct DiskCounters {
     pub errors: u64,
     /// The first LUN that has not worked since a failure.
     pub failing_lun: Option<u32>,
+    /// `errors` includes writes that the server itself has refused, for which the array is not to blame.
+    pub has_refused: bool,
 }
 
 /// Whether a vNIC's restrictions let traffic pass.

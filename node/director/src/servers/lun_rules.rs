@@ -1,10 +1,10 @@
 //! The LUNs that servers report, and the rules that their assignments give them.
 
 use twinrail_control::writers::{SeenLun, SeenLuns};
-use twinrail_proto::domain::{AdapterId, FoundLun, LunRule, LunRules, Profile};
+use twinrail_proto::domain::{AdapterId, FoundLun, LunRule, LunRules, MAX_LUNS, Profile};
 use twinrail_proto::grpc::internal::v1::Lun;
 use twinrail_proto::grpc::v1::Reason;
-use twinrail_raft_store::state::{State, Vocabulary};
+use twinrail_raft_store::state::{LunRefusal, State, Vocabulary};
 use twinrail_storage::disks::volume_name;
 
 use crate::core::Core;
@@ -31,6 +31,16 @@ fn seen_lun(lun: &Lun) -> SeenLun {
 
 pub fn found_lun(adapter: AdapterId, lun: &Lun) -> FoundLun {
     FoundLun { adapter, lun: lun.lun, volume: volume_name(&lun.identity, &lun.fingerprint), is_shared: lun.has_key }
+}
+
+/// Why a LUN has refused writes, if the cause still exists.
+pub fn write_refusal(state: &State, profile: &Profile, adapter: AdapterId, lun: &Lun) -> Option<String> {
+    let found = lun.was_refused.then(|| found_lun(adapter, lun))?;
+    match state.check_lun_claim(profile, &found).err()? {
+        LunRefusal::Writer(writer) => Some(format!("profile {} writes to the same disk", writer.name)),
+        LunRefusal::TooMany => Some(format!("the vHBA has records of {MAX_LUNS} other LUNs; hide some with `--luns`")),
+        LunRefusal::OtherVolume => None,
+    }
 }
 
 /// `None`: the upgrade to 0.6 is not finalised.

@@ -165,7 +165,7 @@ fn counters_reveal_a_disk_that_fails_or_hangs() {
             .next()
             .unwrap()
             .disks
-            .insert(VHBAS[0], DiskCounters { completed, errors, failing_lun: None });
+            .insert(VHBAS[0], DiskCounters { completed, errors, ..DiskCounters::default() });
         observed.sessions.insert(VHBAS[0], Session { problem: None, outstanding });
         let faults = watch.update(&observed, Moment::from_millis(seconds * 1000));
         assert_eq!(faults.get(&VHBAS[0]).map(Cause::reason), expected, "after {seconds} s");
@@ -173,9 +173,20 @@ fn counters_reveal_a_disk_that_fails_or_hangs() {
 }
 
 #[test]
+fn the_array_is_not_blamed_for_the_writes_of_a_second_writer() {
+    let mut observed = healthy(&cluster());
+    let mut watch = DiskWatch::default();
+    for (errors, has_refused) in [(0, false), (1, true)] {
+        let counters = DiskCounters { errors, has_refused, ..DiskCounters::default() };
+        reports(&mut observed).next().unwrap().disks.insert(VHBAS[0], counters);
+        assert!(watch.update(&observed, Moment::default()).is_empty());
+    }
+}
+
+#[test]
 fn a_disk_that_is_idle_after_an_error_still_fails_under_a_new_leader() {
     let idle = |observed: &mut Observed| {
-        let counters = DiskCounters { completed: 7, errors: 1, failing_lun: Some(1) };
+        let counters = DiskCounters { completed: 7, errors: 1, failing_lun: Some(1), has_refused: false };
         reports(observed).next().unwrap().disks.insert(VHBAS[0], counters);
         observed.failing_disks = DiskWatch::default().update(observed, Moment::default());
     };
