@@ -7,7 +7,6 @@
 #include <linux/if_ether.h>
 #include <linux/in.h>
 #include <linux/pkt_cls.h>
-#include <stdbool.h>
 
 #include <bpf/bpf_endian.h>
 #include <bpf/bpf_helpers.h>
@@ -56,7 +55,7 @@ struct cell {
 	__u64 fragmented, unused[3];
 	__u64 drops[24];
 };
-_Static_assert(CAUSES <= 24, "a cell has no counter for a cause");
+static_assert(CAUSES <= 24, "a cell has no counter for a cause");
 
 // The control words of the machine. LEASE_END is the end of its last lease, whether from a quorum or from a server.
 enum { LEASE_END, BYPASS, QUORUM_LEASE_END };

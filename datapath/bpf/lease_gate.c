@@ -3,7 +3,6 @@
 #include <linux/bpf.h>
 #include <linux/in.h>
 #include <linux/pkt_cls.h>
-#include <stdbool.h>
 
 #include <bpf/bpf_helpers.h>
 
