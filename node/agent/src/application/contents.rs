@@ -132,8 +132,8 @@ async fn identify(device: &Path, label: &str) -> Result<FileSystem, Problem> {
         }
         (true, _) => {
             let text = format!(
-                "{label} is blank at both ends, and has no file system. Format it on the server if it is new, or give \
-                 a new mount format=ext4"
+                "{label} is blank at both ends, and has no file system. Format it on the server if it is new. \
+                 format=ext4 does that only for a mount that has never had a volume"
             );
             Err(problem(Reason::NoFileSystem, text))
         }

@@ -42,11 +42,9 @@ fn lun(lun: u16, state: &DiskState, place: &Place, assigned: &Assigned) -> wire:
     let text = |path: &Option<PathBuf>| path.as_ref().map_or_else(String::new, |it| it.display().to_string());
     let facts = unit.as_ref().map(|it| &it.facts);
     let advice = match outage {
-        Some(Outage::OtherVolume) => format!(
-            ". Map that volume again, or accept this one with `twinrail vhba accept-volume {}/{} {lun}`",
-            assigned.profile, assigned.name
-        ),
-        _ => String::new(),
+        // The agent knows a renamed profile only by its former name, so the command must not name it.
+        Some(Outage::OtherVolume) => ". Map that volume again, or accept this one with `twinrail vhba accept-volume`",
+        _ => "",
     };
     wire::Lun {
         awaits_claim: *awaits_claim,
@@ -57,7 +55,7 @@ fn lun(lun: u16, state: &DiskState, place: &Place, assigned: &Assigned) -> wire:
         block_length: facts.map_or(0, |it| it.block_length),
         export: text(socket),
         device: text(device),
-        problem: [problem, place_problem].into_iter().find(|it| !it.is_empty()).cloned().unwrap_or_default() + &advice,
+        problem: [problem, place_problem].into_iter().find(|it| !it.is_empty()).cloned().unwrap_or_default() + advice,
         reason: match outage {
             Some(Outage::Missing) => Reason::LunMissing.into(),
             Some(Outage::OtherVolume) => Reason::VolumeChanged.into(),

@@ -153,7 +153,7 @@ pub enum Rejection {
     #[error(
         "server '{server}' would have two devices named '{name}': {first} and {second}; choose another server, or give \
          one another device name with `twinrail vnic update --device-name`. A deployed adapter keeps its device name \
-         until its profile is moved or undeployed"
+         until its profile is moved or undeployed, and a renamed profile with mounts or a service keeps its former name"
     )]
     DeviceNameTaken { server: Name, name: Name, first: String, second: String },
     #[error(
