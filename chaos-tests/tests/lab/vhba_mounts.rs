@@ -130,14 +130,21 @@ fn add_second_profile(storage: &mut Storage, link: &Path) -> Result<PathBuf> {
     Ok(second)
 }
 
-/// The disk that is in use waits for its LUN, and the unused one is removed.
+/// The disk that is in use waits for its own volume, and the unused one is removed.
 fn lose_the_lun(storage: &mut Storage, unused: &Path) -> Result<()> {
     let cli = storage.cli()?;
     storage.array.remove_lun(TARGET, 1)?;
     cli.run("vhba rescan second/hba0")?;
     wait_until(DONE_WITHIN, "the removal of the unused disk", || Ok(!unused.is_symlink()))?;
     wait_for_problem(&cli, "REASON_LUN_MISSING")?;
-    storage.array.present(TARGET, 1)
+
+    let other = storage.lab.run_dir().join("other-volume");
+    std::fs::File::create(&other)?.set_len(storage.array.medium(TARGET, 1).metadata()?.len())?;
+    storage.array.present_other(TARGET, 1, &other)?;
+    wait_for_problem(&cli, "no longer has the file system")?;
+    storage.array.present(TARGET, 1)?;
+    ensure!(std::fs::read(other)?.iter().all(|byte| *byte == 0), "a volume with the same name was written");
+    Ok(())
 }
 
 /// The timeout applies at once, and the mode needs a new device daemon.

@@ -161,6 +161,12 @@ impl Array {
         wait_until(STARTS_WITHIN, "the deletion of the LUN", || Ok(self.admin(&delete).is_ok()))
     }
 
+    /// Presents this file as a LUN that was removed. It has the identity of the volume that it replaces.
+    pub fn present_other(&mut self, target: &str, lun: u16, other: &Path) -> Result<()> {
+        let unit = format!("--mode logicalunit --tid {} --lun {lun}", self.target(target)?.number);
+        self.admin(&format!("--op new {unit} --backing-store {}", other.display()))
+    }
+
     /// Undoes [`Self::restart_without`], within the current sessions.
     pub fn present(&mut self, target: &str, lun: u16) -> Result<()> {
         let number = self.target(target)?.number;

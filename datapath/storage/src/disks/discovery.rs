@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use twinrail_datapath::Nanos;
 
+use super::label::Label;
 use super::limits;
 use super::unit::{Inquiry, InquiryError, Learned, Unit, hex};
 use crate::commands::target::parse_luns;
@@ -25,6 +26,8 @@ pub(super) enum Question {
 pub(super) struct Discovery {
     mask: BTreeSet<u16>,
     previous: BTreeMap<u16, Unit>,
+    /// The labels to look for. A known unit's label stays here only if the unit lacks it.
+    labels: BTreeMap<u16, Label>,
     list: List,
     asking: BTreeMap<u16, Asking<Inquiry>>,
     units: Units,
@@ -69,7 +72,12 @@ impl<T> Asking<T> {
 impl Discovery {
     /// Of the LUNs in `mask`; empty: of all.
     pub fn new(mask: BTreeSet<u16>, previous: BTreeMap<u16, Unit>) -> Self {
-        Self { mask, previous, list: List::Asking(Asking::new(0)), asking: BTreeMap::new(), units: Units::new() }
+        let list = List::Asking(Asking::new(0));
+        Self { mask, previous, labels: BTreeMap::new(), list, asking: BTreeMap::new(), units: Units::new() }
+    }
+
+    pub fn expecting(self, labels: BTreeMap<u16, Label>) -> Self {
+        Self { labels, ..self }
     }
 
     /// The next command to be sent, if there is one now.
@@ -112,6 +120,11 @@ impl Discovery {
     /// A unit that is known, though others may not be yet.
     pub fn known(&self, lun: u16) -> Option<&Unit> {
         self.units.get(&lun)?.as_ref().ok()
+    }
+
+    /// The expected label that a known unit lacks.
+    pub fn missing_label(&self, lun: u16) -> Option<Label> {
+        self.labels.get(&lun).copied()
     }
 
     /// What came of it, once all is answered. An error: the list itself was not to be had.
@@ -161,7 +174,11 @@ impl Discovery {
         }
         for (number, luns) in luns.into_iter().take(limits::LUNS) {
             match luns[..] {
-                [lun] => _ = self.asking.insert(number, Asking::new(Inquiry::new(lun, self.previous.remove(&number)))),
+                [lun] => {
+                    let mut inquiry = Inquiry::new(lun, self.previous.remove(&number));
+                    inquiry.expected_label = self.labels.remove(&number);
+                    self.asking.insert(number, Asking::new(inquiry));
+                }
                 _ => _ = self.units.insert(number, Err(clash(number, &luns))),
             }
         }
@@ -178,6 +195,7 @@ impl Discovery {
             Err(InquiryError::NoDisk(_)) if self.mask.is_empty() => None,
             Err(error) => Some(Err(error.to_string())),
         };
+        self.labels.extend(asking.who.missing_label.map(|label| (lun, label)));
         self.asking.remove(&lun);
         self.units.extend(found.map(|it| (lun, it)));
     }

@@ -2,6 +2,7 @@ use std::collections::VecDeque;
 
 use twinrail_datapath::Nanos;
 
+use super::label::LabelWatch;
 use super::passthrough::Passthrough;
 use super::status::{DiskState, Outage};
 use super::unit::Unit;
@@ -42,6 +43,7 @@ pub(super) struct Disk<T> {
     /// The disk does not wait for its volume. This ends with the outage.
     pub is_expendable: bool,
     pub gate: WriteGate,
+    pub label: LabelWatch,
     /// The writes that the gate has refused, until they are answered.
     pub refused: Vec<T>,
     /// The session in which it was last confirmed. `None`: it is only remembered.
@@ -70,6 +72,7 @@ impl<T> Disk<T> {
             outage: None,
             is_expendable: false,
             gate: WriteGate::default(),
+            label: LabelWatch::default(),
             refused: Vec::new(),
             confirmed_in: None,
             array: None,
@@ -89,6 +92,7 @@ impl<T> Disk<T> {
         let same_serial = !unit.serial.is_empty() && unit.serial == self.unit.serial;
         let may_grow = unit.is_named_for_good() || same_target && same_serial;
         unit.identity == self.unit.identity
+            && !self.label.is_missing()
             && (unit.fingerprint == self.unit.fingerprint || self.unit.fingerprint.is_empty())
             && (now.lun, now.block_length) == (was.lun, was.block_length)
             && (now.blocks == was.blocks || now.blocks > was.blocks && may_grow)
@@ -124,6 +128,9 @@ impl<T> Disk<T> {
 
     /// Asks for the claim that waiting writes need, or fails them. Returns whether [`Self::state`] has changed.
     pub fn check_writes(&mut self, now: Nanos) -> bool {
+        if !self.gate.is_open() {
+            self.label.on_claim_ended();
+        }
         // A claim names the volume, so the request for it waits until the volume is identified.
         if self.gate.is_open() || !self.confirmed && !self.gate.is_asking() {
             return false;

@@ -24,6 +24,7 @@ mod discovery;
 mod disk;
 mod engine;
 mod inbound;
+mod label;
 pub mod limits;
 mod passthrough;
 mod prepared;

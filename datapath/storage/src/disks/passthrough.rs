@@ -144,7 +144,7 @@ impl Passthrough {
 }
 
 /// Whether the command changes the blocks of the disk.
-fn writes(command: &Command) -> bool {
+pub(super) fn writes(command: &Command) -> bool {
     /// REASSIGN BLOCKS, WRITE LONG (10), SANITIZE, the 32-byte commands, WRITE STREAM, WRITE ATOMIC and WRITE LONG (16).
     const OTHERS: [u8; 7] = [0x07, 0x3f, 0x48, 0x7f, 0x9a, 0x9c, 0x9f];
     let is_common = matches!(

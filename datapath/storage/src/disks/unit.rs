@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use super::label::Label;
 use super::limits;
 use crate::scsi::designators::{Designator, IDENTIFICATION, designators};
 use crate::scsi::{Cdb, Command, Lun, Response, SenseKey, Status};
@@ -67,7 +68,7 @@ const SERIAL_NUMBER: u8 = 0x80;
 const ROOM: u16 = 255;
 
 /// ```text
-///   INQUIRY ▶ INQUIRY of the designators ▶ INQUIRY of the serial number ▶ the probe of translate ▶ known
+///   INQUIRY ▶ INQUIRY of the designators ▶ INQUIRY of the serial number ▶ the probe of translate ▶ READ of the label ▶ known
 /// ```
 #[derive(Debug)]
 pub(super) struct Inquiry {
@@ -81,14 +82,19 @@ pub(super) struct Inquiry {
     lun: Lun,
     /// The unit that this LUN referred to until now.
     previous: Option<Unit>,
+    /// The label that the unit must have, if its name is local.
+    pub expected_label: Option<Label>,
+    /// That label, once the unit was seen to lack it.
+    pub missing_label: Option<Label>,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 enum Question {
     Standard,
     Identification,
     Serial,
     Probe,
+    Label(Label, Unit),
 }
 
 /// What an answer has led to.
@@ -135,24 +141,36 @@ impl Inquiry {
             probe: Probe::new(lun),
             lun,
             previous,
+            expected_label: None,
+            missing_label: None,
         }
     }
 
     pub fn command(&self) -> Command {
-        match self.question {
+        match &self.question {
             Question::Standard => Command::reading(self.lun, Cdb::inquiry(ROOM), ROOM.into()),
             Question::Identification => {
                 Command::reading(self.lun, Cdb::inquiry_page(IDENTIFICATION, ROOM), ROOM.into())
             }
             Question::Serial => Command::reading(self.lun, Cdb::inquiry_page(SERIAL_NUMBER, ROOM), ROOM.into()),
             Question::Probe => self.probe.command(),
+            Question::Label(label, unit) => label.query(&unit.facts),
         }
     }
 
     /// The answer to [`Self::command`].
     pub fn answered(&mut self, response: &Response) -> Result<Learned, InquiryError> {
-        match self.question {
+        match self.question.clone() {
             Question::Probe => self.probed(response),
+            Question::Label(label, unit) => match self.verdict(response, "READ") {
+                Ok(Some(learned)) => Ok(learned),
+                Ok(None) => {
+                    self.missing_label = label.is_missing_from(&response.data_in, &unit.facts).then_some(label);
+                    Ok(Learned::Known(unit))
+                }
+                // The client must get a medium error or a reservation conflict itself.
+                Err(_) => Ok(Learned::Known(unit)),
+            },
             Question::Standard => match self.verdict(response, "INQUIRY")? {
                 Some(learned) => Ok(learned),
                 None => self.take_standard(&response.data_in),
@@ -198,7 +216,11 @@ impl Inquiry {
             Probed::Wait => Learned::Wait,
             Probed::Known(facts) => {
                 let (identity, serial, product) = (self.identity.clone(), self.serial.clone(), self.product.clone());
-                Learned::Known(Unit { facts, identity, serial, fingerprint: self.fingerprint(), product })
+                let unit = Unit { facts, identity, serial, fingerprint: self.fingerprint(), product };
+                match self.expected_label.filter(|_| !unit.is_named_for_good()) {
+                    Some(label) => self.go_on(Question::Label(label, unit))?,
+                    None => Learned::Known(unit),
+                }
             }
         })
     }

@@ -12,6 +12,7 @@ use crate::commands::initiator::Timeouts;
 use crate::commands::target::LIST_AGAIN;
 use crate::disks::discovery::{Discovery, Question, Units};
 use crate::disks::disk::Disk;
+use crate::disks::label::Access;
 use crate::disks::limits;
 use crate::disks::status::{DiskState, Outage};
 use crate::disks::unit::Unit;
@@ -71,7 +72,8 @@ impl<T> Engine<T> {
             self.due = Due::Nothing;
             self.serial += 1;
             let previous = self.disks.iter().map(|(&lun, it)| (lun, it.unit.clone())).collect();
-            self.discovery = Some(Discovery::new(self.mask.clone(), previous));
+            let labels = self.disks.iter().filter_map(|(&lun, disk)| Some((lun, disk.label.expected()?))).collect();
+            self.discovery = Some(Discovery::new(self.mask.clone(), previous).expecting(labels));
         }
     }
 
@@ -86,7 +88,7 @@ impl<T> Engine<T> {
             match initiator.submit(command, now) {
                 Ok(number) => {
                     let owner = Owner::Discovery { serial: self.serial, question };
-                    self.sent.insert(number, Sent { owner, since: now, reads: 0, writes: 0 });
+                    self.sent.insert(number, Sent { owner, since: now, reads: 0, writes: 0, access: Access::Other });
                 }
                 Err(_) => discovery.refused(question, now),
             }
@@ -100,6 +102,7 @@ impl<T> Engine<T> {
             && let Some(unit) = discovery.known(lun)
             && let Some(disk) = self.disks.get_mut(&lun)
         {
+            disk.label.on_identified(discovery.missing_label(lun));
             // Other units may take long.
             if disk.is(unit, self.array) && unexpected(self.rules.as_ref(), lun, unit).is_none() {
                 self.changed |= !disk.confirmed;
@@ -155,6 +158,10 @@ impl<T> Engine<T> {
         let changed = |before: String| format!("it is now the volume {}, and was {before}", describe(&unit));
         match (self.disks.get_mut(&lun), expected) {
             (Some(disk), None) if disk.is(&unit, array) => disk.confirm(unit, array, session),
+            (Some(disk), None) if disk.label.is_missing() && !disk.is_expendable => {
+                let problem = "it no longer has the file system or partition table of the volume that was written";
+                disk.suspend(Outage::OtherVolume, problem.to_owned(), now);
+            }
             (Some(disk), expected) if !disk.is_expendable => {
                 let before = expected.map_or_else(|| describe(&disk.unit), |name| describe_volume(&name));
                 disk.suspend(Outage::OtherVolume, changed(before), now);

@@ -3,6 +3,7 @@
 mod failures;
 mod luns;
 mod rules;
+mod sending;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,15 +14,16 @@ use twinrail_proto::rail::command::{CommandNumber, Notice, RefusalCause};
 
 use super::discovery::{Discovery, Question};
 use super::disk::{Away, Disk};
+use super::label::Access;
 use super::limits;
 use super::passthrough::Completion;
 use super::prepared::{Probe, Probes, Requested, is_probe};
 use super::status::{Counts, DiskState, Path};
 use super::unit::Unit;
 use crate::commands::Initiator;
-use crate::commands::initiator::{Attachment, Effect, NotTaken, Timeouts, nobody_took_it, not_replayed, timed_out};
+use crate::commands::initiator::{Attachment, Effect, Timeouts, nobody_took_it, not_replayed, timed_out};
 use crate::nbd::{Errno, Request};
-use crate::scsi::{Command, Response, Sense, SenseCode};
+use crate::scsi::{Command, Response, SenseCode};
 use crate::translate::{CommandTag, Patience};
 
 /// Whose a command is, and since when it is under way.
@@ -31,6 +33,7 @@ struct Sent {
     since: Nanos,
     reads: u64,
     writes: u64,
+    access: Access,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -355,77 +358,8 @@ impl<T> Engine<T> {
         self.attachment = attachment;
     }
 
-    /// False: the initiator takes no more now.
-    fn feed_passthrough(&mut self, lun: u16, initiator: &mut Initiator, now: Nanos) -> bool {
-        let Some(disk) = self.disks.get_mut(&lun).filter(|it| it.confirmed && self.attachment.is_some()) else {
-            return true;
-        };
-        while disk.bytes_in_flight < self.most_bytes_in_flight
-            && let Some((tag, command)) = disk.passthrough.next_command(
-                disk.unit.facts.lun,
-                self.closed_since.is_none(),
-                disk.gate.is_open(),
-                now,
-            )
-        {
-            let (reads, writes) = (command.data_in_length.into(), command.data_out.len() as u64);
-            match initiator.submit(command, now) {
-                Ok(number) => {
-                    let owner = Owner::Passthrough { lun, generation: disk.generation, tag };
-                    disk.bytes_in_flight += reads + writes;
-                    self.sent.insert(number, Sent { owner, since: now, reads, writes });
-                }
-                Err(NotTaken::Full) => {
-                    disk.passthrough.refused(tag);
-                    return false;
-                }
-                Err(NotTaken::TooLong) => {
-                    let sense = Sense::illegal_request(SenseCode::INVALID_FIELD_IN_CDB);
-                    disk.passthrough.completed(tag, &Response::check_condition(sense), now);
-                }
-            }
-        }
-        true
-    }
-
-    /// False: the initiator takes no more now.
-    fn feed_disk(&mut self, lun: u16, initiator: &mut Initiator, now: Nanos) -> bool {
-        let Some(disk) = self.disks.get_mut(&lun) else { return true };
-        if disk.passthrough.reservation.is_restoring() && self.attachment.is_some() {
-            return true;
-        }
-        let open = self.closed_since.is_none() && self.attachment.is_some();
-        while disk.bytes_in_flight < self.most_bytes_in_flight
-            && let Some((tag, command)) = disk.next_command(open, now)
-        {
-            // Without a home, commands wait here: the initiator would give each one a timeout of its own.
-            if let Some(deadline) = self.away.deadline() {
-                if now < deadline {
-                    disk.translator.refused(tag);
-                    break;
-                }
-                disk.translator.lost(tag);
-                continue;
-            }
-            let (reads, writes) = (command.data_in_length.into(), command.data_out.len() as u64);
-            match initiator.submit(command, now) {
-                Ok(number) => {
-                    let owner = Owner::Disk { lun, generation: disk.generation, tag };
-                    disk.bytes_in_flight += reads + writes;
-                    self.sent.insert(number, Sent { owner, since: now, reads, writes });
-                }
-                Err(NotTaken::Full) => {
-                    disk.translator.refused(tag);
-                    return false;
-                }
-                Err(NotTaken::TooLong) => disk.translator.lost(tag),
-            }
-        }
-        true
-    }
-
     fn completed(&mut self, number: CommandNumber, response: &Response, now: Nanos) {
-        let Some(Sent { owner, since, reads, writes }) = self.sent.remove(&number) else { return };
+        let Some(Sent { owner, since, reads, writes, access }) = self.sent.remove(&number) else { return };
         // The initiator's own word: there is no reason to try once more for as long.
         let ran_out = now >= since.saturating_add(self.away.timeouts.director)
             && (*response == nobody_took_it() || *response == timed_out());
@@ -445,6 +379,7 @@ impl<T> Engine<T> {
                 }
                 let Some(disk) = self.disks.get_mut(&lun).filter(|it| it.generation == generation) else { return };
                 disk.bytes_in_flight -= reads + writes;
+                disk.label.on_completed(access, response);
                 match owner {
                     Owner::Disk { tag, .. } if is_returned => disk.translator.returned(tag),
                     Owner::Passthrough { tag, .. } if is_returned => disk.passthrough.refused(tag),
