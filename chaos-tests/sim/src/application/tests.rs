@@ -275,6 +275,37 @@ fn only_a_failed_service_is_killed() {
 }
 
 #[test]
+fn a_request_during_a_stop_that_hangs_does_not_wait_for_a_second_timeout() {
+    let requests: [(&str, Event); 6] = [
+        ("another move", |bench| bench.change(|goal| goal.stopping_since = 6)),
+        ("a new address", |bench| bench.change(|goal| goal.version = 6)),
+        ("a stop", |bench| bench.change(|goal| (goal.stopping_since, goal.stopped) = (0, true))),
+        ("a restart", |bench| {
+            bench.change(|goal| *goal = Goal { stopping_since: 0, started_at: 6, restarted_at: 6, ..*goal });
+        }),
+        ("a new binding", |bench| bench.change(|goal| (goal.stopping_since, goal.bound_since) = (0, 6))),
+        ("a forced release", |bench| bench.wanted = Wanted::Gone),
+    ];
+    for (name, request) in requests {
+        let mut bench = Bench::new(Goal { needs_permit: false, ..GOAL });
+        bench.machine.surroundings.never_answers = true;
+        while bench.count(Action::Start) == 0 {
+            bench.now = bench.now + TICK;
+            bench.machine.wanted = bench.wanted;
+            bench.tick();
+        }
+        bench.change(|goal| goal.stopping_since = 5);
+        bench.run(60);
+        bench.machine.surroundings.never_answers = false;
+        request(&mut bench);
+        bench.run(55);
+        assert_eq!(bench.machine.process, Process::Hangs, "{name} has shortened the timeout");
+        bench.run(10);
+        assert_ne!(bench.machine.process, Process::Hangs, "{name}: {:?}", bench.changes());
+    }
+}
+
+#[test]
 fn an_application_follows_the_end_of_an_outside_fault_of_any_length() {
     type Switch = fn(&mut Machine, bool);
     let faults: [(&str, Switch); 5] = [

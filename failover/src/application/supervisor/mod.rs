@@ -5,6 +5,7 @@ mod failures;
 mod stop;
 
 use std::collections::VecDeque;
+use std::time::Duration;
 
 use super::{Action, CHECK_EVERY, Goal, Health, Host, Outcome, Problem, Progress, Record, Report, StepName, Wanted};
 use crate::Moment;
@@ -18,6 +19,9 @@ pub struct Supervisor {
     failures: Failures,
     round: Round,
     stopping: Option<Stopping>,
+    /// The failure of a stop that has just timed out. It outlasts a change of the goal, so that a request which arrived
+    /// during the stop does not wait for a second timeout.
+    timed_out: Option<Problem>,
     /// The time of the current call.
     now: Moment,
     /// The service was stopped because its permit ended, and no new permit has come.
@@ -110,6 +114,9 @@ impl Supervisor {
     }
 
     fn note(&mut self, action: Action, began: Moment, outcome: Outcome, host: &Host) {
+        if matches!(action, Action::Rest(_) | Action::Start) {
+            self.timed_out = None;
+        }
         match (action, &outcome) {
             (_, Outcome::Interrupted) => self.begin_fence(),
             (Action::Rest(_), _) => self.round = Round::default(),
@@ -121,7 +128,7 @@ impl Supervisor {
             (Action::Fence, _) => self.fence.push_back(Action::Pause),
             (Action::Remove { .. }, _) => *self = Self { is_removed: true, now: self.now, ..Self::default() },
             (Action::Monitor, _) => self.is_monitored = true,
-            (Action::Stop { .. }, _) => self.note_stop(outcome, self.now.since(began)),
+            (Action::Stop { .. }, _) => self.note_stop(outcome, self.now.since(began), host),
             _ => {
                 if action == Action::Start {
                     self.note_start(&outcome, host);
@@ -186,6 +193,7 @@ impl Supervisor {
         match self.is_removed {
             true => Ok(()),
             false if host.permit_is_held => Err(Halt::Do(Action::Fence)),
+            false if self.is_hung() => Err(Halt::Do(Action::Remove { kill_after: Some(Duration::ZERO) })),
             false => Err(Halt::Do(Action::Remove { kill_after: self.record.history.kill_after })),
         }
     }

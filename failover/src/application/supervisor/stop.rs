@@ -6,6 +6,8 @@
 //! | the stop has failed, and its file system is dead | at once |
 //! | the stop has timed out while the disks answer, and the service may be restarted | at once |
 //! | otherwise | never: the stop fails |
+//!
+//! A stop that times out also counts for a stop or removal that was requested meanwhile.
 
 use std::time::Duration;
 
@@ -15,8 +17,8 @@ use crate::application::{Action, Goal, Host, Outcome, Problem, StepName, Timeout
 #[derive(Debug)]
 pub(super) struct Stopping {
     purpose: Purpose,
-    /// The failure of the last attempt, and how long that took.
-    failure: Option<(Problem, Duration)>,
+    /// The failure of the last attempt.
+    failure: Option<Problem>,
     is_last_attempt: bool,
 }
 
@@ -32,7 +34,7 @@ pub(super) enum Purpose {
 
 impl Supervisor {
     pub(super) fn begin_stop<T>(&mut self, purpose: Purpose) -> Flow<T> {
-        self.stopping = Some(Stopping { purpose, failure: None, is_last_attempt: false });
+        self.stopping = Some(Stopping { purpose, failure: self.timed_out.clone(), is_last_attempt: false });
         self.is_monitored = false;
         self.failures.failed_start = None;
         Err(Halt::Repeat)
@@ -47,13 +49,18 @@ impl Supervisor {
     }
 
     /// A stop can take minutes, so nothing that was found before it still counts.
-    pub(super) fn note_stop(&mut self, outcome: Outcome, took: Duration) {
+    pub(super) fn note_stop(&mut self, outcome: Outcome, took: Duration, host: &Host) {
         self.round.outcomes.clear();
         self.is_killed = false;
-        match (outcome, &mut self.stopping) {
-            (Outcome::Failed(problem), Some(stopping)) => stopping.failure = Some((problem, took)),
-            (Outcome::Failed(_), None) => {}
-            _ => self.record.history.kill_after = None,
+        let Outcome::Failed(problem) = outcome else {
+            self.record.history.kill_after = None;
+            self.timed_out = None;
+            return;
+        };
+        let has_timed_out = host.service.is_some_and(|timeouts| took >= timeouts.command);
+        self.timed_out = has_timed_out.then(|| problem.clone());
+        if let Some(stopping) = &mut self.stopping {
+            stopping.failure = Some(problem);
         }
     }
 
@@ -72,20 +79,25 @@ impl Supervisor {
 
     /// Returns only if the stop has failed for good.
     fn try_to_stop(&mut self, goal: &Goal, timeouts: Timeouts) -> Flow<Problem> {
-        let Some(Stopping { failure: Some((problem, took)), is_last_attempt, .. }) = &self.stopping else {
+        let Some(Stopping { failure: Some(problem), is_last_attempt, .. }) = &self.stopping else {
             if self.is_broken(goal)? {
                 self.record.history.kill_after = Some(timeouts.kill_after);
             }
             return Err(Halt::Do(Action::Stop { kill_after: self.record.history.kill_after }));
         };
         let problem = problem.clone();
-        let hangs = *took >= timeouts.command && goal.restart_limit.is_some() && !goal.is_suspended();
+        let hangs = self.is_hung();
         if *is_last_attempt || !(self.problem_of(Action::CheckMounts)?.is_some() || hangs && self.disks_answer()?) {
             return Ok(problem);
         }
         self.stopping.iter_mut().for_each(|stopping| stopping.is_last_attempt = true);
         self.record.history.kill_after = Some(Duration::ZERO);
         Err(Halt::Do(Action::Stop { kill_after: Some(Duration::ZERO) }))
+    }
+
+    /// Whether a stop has just timed out, and the settings allow a kill for that reason.
+    pub(super) fn is_hung(&self) -> bool {
+        self.timed_out.is_some() && self.goal.is_some_and(|goal| goal.restart_limit.is_some() && !goal.is_suspended())
     }
 
     /// A service that hangs, or whose file system is dead, may never stop. The monitor may not have noticed that yet.
