@@ -120,7 +120,8 @@ impl Control {
         self.watch_servers(state, now.moment, &mut effects);
         self.watch_homes(state, now.moment);
         self.renew(state, now.moment, &mut effects);
-        self.spares.on_failed_directors(self.failed_directors(), state, now.moment);
+        let failed = self.failed_directors();
+        self.spares.on_directors(self.members.keys().filter(|name| !failed.contains(name)), state, now.moment);
         effects.extend(self.reconcile(state, now.moment).map(|it| Effect::Job(Box::new(it))));
         self.advance_moves(state, now.moment, &mut effects);
         effects

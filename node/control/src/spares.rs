@@ -16,6 +16,11 @@ use crate::{Outline, Path, Peer};
 /// The interval at which servers are judged. It adds to the time that a replacement takes.
 const LOOK_EVERY: Duration = Duration::from_millis(250);
 
+/// A director is flapping after this number of failures in a series. It must not postpone every takeover for ever.
+const FLAPS_AFTER: u32 = 3;
+/// A series ends after this multiple of `server_lost_after` without a failure, which leaves time for a takeover.
+const SERIES_ENDS_AFTER: u32 = 3;
+
 #[derive(Debug, Default)]
 pub struct Spares {
     pub watch: Watch,
@@ -32,7 +37,10 @@ pub struct Spares {
     hellos: BTreeMap<Name, Signs>,
     /// The servers without a path to this director.
     silent: BTreeSet<Name>,
-    failed_directors: BTreeSet<Name>,
+    /// The members that have not failed.
+    directors: BTreeSet<Name>,
+    /// For each director that has failed recently: the length of its series of failures, and the time of the last one.
+    failures: BTreeMap<Name, (u32, Moment)>,
     own: Report,
     /// The other directors' newest reports, with the times of their arrival.
     reports: BTreeMap<Name, (Moment, Report)>,
@@ -84,18 +92,31 @@ impl Spares {
         }
     }
 
-    /// Only an adapter's home sees its traffic. When the home fails, the wait for the adapter's server starts again.
-    pub fn on_failed_directors(&mut self, failed: BTreeSet<Name>, state: &State, now: Moment) {
-        for director in failed.difference(&self.failed_directors) {
-            for (server, traffic) in &mut self.protected {
-                let mut adapters = state.profiles_on(server).flat_map(Profile::adapters);
-                if adapters.any(|it| it.home.director.as_ref() == Some(director)) {
-                    traffic.observed_since = now;
-                    self.own.remove(server);
-                }
+    /// `running` lists the members that have not failed, in order.
+    pub fn on_directors<'a>(&mut self, running: impl Iterator<Item = &'a Name> + Clone, state: &State, now: Moment) {
+        if running.clone().eq(&self.directors) {
+            return;
+        }
+        for director in std::mem::replace(&mut self.directors, running.cloned().collect()) {
+            if !self.directors.contains(&director) {
+                self.restart_waits(director, state, now);
             }
         }
-        self.failed_directors = failed;
+    }
+
+    /// A director that is lost may have been the only one with signs of a server's life. It need not be a home: a server
+    /// without an agent keeps sending through the successor that it chose last, and the homes may already have changed.
+    fn restart_waits(&mut self, director: Name, state: &State, now: Moment) {
+        self.failures.retain(|_, (_, last)| now.since(*last) < SERIES_ENDS_AFTER * state.server_lost_after());
+        let earlier = self.failures.get(&director).map_or(0, |(count, _)| *count);
+        for (server, traffic) in &mut self.protected {
+            let mut adapters = state.profiles_on(server).flat_map(Profile::adapters);
+            if earlier < FLAPS_AFTER || adapters.any(|adapter| adapter.home.director.as_ref() == Some(&director)) {
+                traffic.observed_since = now;
+                self.own.remove(server);
+            }
+        }
+        self.failures.insert(director, (earlier + 1, now));
     }
 
     /// Stores another director's report. Returns whether its verdicts have changed.

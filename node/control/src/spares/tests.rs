@@ -69,6 +69,11 @@ impl Bench {
         self.is_up = up;
     }
 
+    fn set_directors(&mut self, running: &[&str]) {
+        let running: Vec<Name> = running.iter().map(|director| name(director)).collect();
+        self.spares.on_directors(running.iter(), &self.state, self.now);
+    }
+
     /// Runs while s1 sends `frames` in each step. Returns the committed steps, each with the silence in seconds.
     fn run(&mut self, seconds: u64, frames: u64) -> Vec<String> {
         let mut steps = Vec::new();
@@ -146,16 +151,34 @@ fn traffic_remains_a_sign_of_life_after_its_adapter_has_left() {
 }
 
 #[test]
-fn the_wait_starts_again_once_when_a_home_of_the_server_fails() {
-    let mut bench = Bench::new(OnServerLoss::Spare);
-    bench.set_up(false);
-    let mut is_lost_after = |seconds, failed| {
-        bench.run(seconds, 0);
-        bench.spares.on_failed_directors([name(failed)].into(), &bench.state, bench.now);
-        !bench.spares.report().is_empty()
-    };
-    assert!(is_lost_after(20, "d2"), "d2 is not its home");
-    assert_eq!([0, 9, 1].map(|seconds| is_lost_after(seconds, "d1")), [false, false, true]);
+fn the_wait_starts_again_once_when_any_director_is_lost() {
+    for director in ["d1", "d2"] {
+        let mut bench = Bench::new(OnServerLoss::Spare);
+        bench.set_directors(&["d1", "d2"]);
+        bench.set_up(false);
+        bench.run(20, 0);
+        let is_lost_after = |seconds| {
+            bench.run(seconds, 0);
+            bench.set_directors(&[director]);
+            !bench.spares.report().is_empty()
+        };
+        assert_eq!([0, 9, 1].map(is_lost_after), [false, false, true], "only {director} is left");
+    }
+}
+
+#[test]
+fn a_flapping_director_postpones_the_loss_of_a_server_only_as_its_home() {
+    for (left, expected) in [("d1", [false, false, false, true, true, false]), ("d2", [false; 6])] {
+        let mut bench = Bench::new(OnServerLoss::Spare);
+        bench.set_up(false);
+        let is_lost_at_a_failure_after = |seconds| {
+            bench.set_directors(&["d1", "d2"]);
+            bench.run(seconds, 0);
+            bench.set_directors(&[left]);
+            !bench.spares.report().is_empty()
+        };
+        assert_eq!([12, 12, 12, 12, 29, 30].map(is_lost_at_a_failure_after), expected, "only {left} is left");
+    }
 }
 
 #[test]
