@@ -375,6 +375,11 @@ impl Control {
         self.spares.watch.withheld()
     }
 
+    /// Whether this director has led long enough to know that a silent server is not merely slow to return.
+    pub fn hears_all_servers(&self, now: Moment) -> bool {
+        self.moves.hears_all_at().is_some_and(|at| now >= at)
+    }
+
     pub fn quorum(&self) -> Quorum {
         let voters = || self.members.iter().filter(|(_, member)| member.votes);
         let running = voters().filter(|(name, member)| self.usable_health(name, member) != Health::Failed);

@@ -216,6 +216,22 @@ fn a_server_hears_of_a_new_home_before_the_old_one_drops_its_vnic() {
 }
 
 #[test]
+fn a_leader_trusts_the_silence_of_servers_only_after_leading_a_majority_for_a_while() {
+    let mut bench = Bench::new();
+    let hears_all_after = |bench: &mut Bench, ms| {
+        bench.after(ms);
+        bench.control.hears_all_servers(at(bench.ms).moment)
+    };
+    assert!(!hears_all_after(&mut bench, 60_000), "it does not lead");
+    bench.led_by("d1");
+    assert_eq!([9_999, 1].map(|ms| hears_all_after(&mut bench, ms)), [false, true]);
+    for is_up in [false, true] {
+        bench.send(Event::Paths(paths(&[("d2", is_up), ("d3", is_up)], bench.ms)));
+    }
+    assert_eq!([9_999, 1].map(|ms| hears_all_after(&mut bench, ms)), [false, true], "its rails were down");
+}
+
+#[test]
 fn a_grant_takes_effect_only_with_the_tables_of_its_revision() {
     let mut bench = Bench::new();
     bench.led_by("d2");

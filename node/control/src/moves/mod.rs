@@ -119,13 +119,18 @@ impl Moves {
         self.deadline
     }
 
+    /// From when on this director has led for long enough to have heard every running server.
+    pub fn hears_all_at(&self) -> Option<Moment> {
+        self.leads_since.map(|since| since + HEARS_ALL_WITHIN)
+    }
+
     /// Returns the tasks that are due.
     pub fn advance(&mut self, state: &State, view: &View<'_>, now: Moment) -> Vec<Task> {
         if self.leads_since.is_some() != view.leads {
             self.leads_since = view.leads.then_some(now);
             self.moving.values_mut().for_each(Move::suspend);
         }
-        let hears_all_at = self.leads_since.map(|since| since + HEARS_ALL_WITHIN);
+        let hears_all_at = self.hears_all_at();
         let mut tasks = Vec::new();
         self.moving.retain(|name, work| {
             let Some(profile) = state.profiles().get(name) else { return false };

@@ -13,6 +13,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 use tonic::{Request, Response, Status};
+use twinrail_common::clock;
 use twinrail_common::telemetry::log_throttle::LogThrottle;
 use twinrail_proto::domain::{CaMember, CaStep, DirectorId, Rail, ResourceKey, ResourceKind};
 use twinrail_proto::grpc::internal::v1::ca_service_client::CaServiceClient;
@@ -141,7 +142,8 @@ impl Cluster {
         let Some((new, step)) = wanted else { return Ok(()) };
         // A director that was ahead of the state has changed nothing, but its agents must still report.
         self.core().agents.wake_lagging(&new, step);
-        let change = self.core().next_change(&self.local_state());
+        let hears_all = self.core().control.read(|control| control.hears_all_servers(clock::now()));
+        let change = self.core().next_change(&self.local_state(), hears_all);
         match change {
             Some(change) => self.change_ca(change).await,
             None => Ok(()),
@@ -204,7 +206,7 @@ impl Cluster {
 
 impl Core {
     /// What this director must propose, now that it has completed the step.
-    fn next_change(&self, state: &State) -> Option<CaChange> {
+    fn next_change(&self, state: &State, hears_all: bool) -> Option<CaChange> {
         let rotation = state.ca_rotation()?;
         let (fingerprint, step) = (rotation.fingerprint.clone(), rotation.step);
         if !has_reached(&self.security.keys.as_ref()?.authorities(), &fingerprint, step) {
@@ -221,10 +223,8 @@ impl Core {
             return Some(CaChange::Report { fingerprint, completed });
         }
         // Even a forced rotation waits for a running server, which would otherwise lose its traffic.
-        let is_skipped = |name: &ResourceKey| {
-            rotation.is_forced
-                && (name.kind == ResourceKind::User || name.kind == ResourceKind::Server && !self.hears(&name.name))
-        };
+        let is_off = |name: &ResourceKey| name.kind == ResourceKind::Server && hears_all && !self.hears(&name.name);
+        let is_skipped = |name: &ResourceKey| rotation.is_forced && (name.kind == ResourceKind::User || is_off(name));
         let is_complete = awaited.iter().all(|(name, _)| is_skipped(name));
         (is_complete && self.leads()).then_some(CaChange::Advance { fingerprint, step })
     }
