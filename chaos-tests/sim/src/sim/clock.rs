@@ -47,7 +47,7 @@ impl Clock {
     }
 
     fn elapsed(&self, now: Nanos) -> Nanos {
-        (i128::from(now) * i128::from(1_000_000 + self.drift) / 1_000_000) as Nanos
+        now.strict_mul((1_000_000 + self.drift) as u64) / 1_000_000
     }
 }
 

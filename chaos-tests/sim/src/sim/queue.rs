@@ -20,7 +20,8 @@ pub struct Queue<E> {
 struct Due<E> {
     at: Nanos,
     number: u64,
-    event: E,
+    /// Boxed, because the heap moves its entries often.
+    event: Box<E>,
 }
 
 impl<E> Default for Queue<E> {
@@ -32,11 +33,11 @@ impl<E> Default for Queue<E> {
 impl<E> Queue<E> {
     pub fn push(&mut self, at: Nanos, event: E) {
         self.made += 1;
-        self.heap.push(Due { at, number: self.made, event });
+        self.heap.push(Due { at, number: self.made, event: Box::new(event) });
     }
 
     pub fn pop(&mut self) -> Option<(Nanos, E)> {
-        self.heap.pop().map(|it| (it.at, it.event))
+        self.heap.pop().map(|it| (it.at, *it.event))
     }
 }
 

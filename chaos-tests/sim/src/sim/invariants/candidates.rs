@@ -9,12 +9,12 @@ use super::{Invariant, Nanos, Observation};
 
 #[derive(Debug, Default)]
 pub struct Candidates {
-    listed: BTreeSet<(AdapterId, Epoch, String)>,
+    listed: BTreeSet<(AdapterId, Epoch, u8)>,
 }
 
 impl Candidates {
     fn has(&self, adapter: AdapterId, epoch: Epoch, director: u8) -> bool {
-        self.listed.contains(&(adapter, epoch, format!("d{}", director + 1)))
+        self.listed.contains(&(adapter, epoch, director))
     }
 }
 
@@ -24,7 +24,9 @@ impl Invariant for Candidates {
             Observation::Committed { state, applied: Some(applied), .. } if !applied.events.is_empty() => {
                 for vnic in state.profiles().values().flat_map(|it| it.value.vnics.values()) {
                     let candidates = vnic.home.director.iter().chain(&vnic.home.successors);
-                    self.listed.extend(candidates.map(|it| (vnic.id, vnic.home.epoch, it.to_string())));
+                    let numbers =
+                        candidates.filter_map(|name| state.directors().keys().position(|known| known == name));
+                    self.listed.extend(numbers.map(|number| (vnic.id, vnic.home.epoch, number as u8)));
                 }
             }
             Observation::Chose { server, adapter, epoch, director } if !self.has(adapter, epoch, director) => {
