@@ -11,7 +11,7 @@
 //!   `SteppedServer` are the same engines for a simulation.
 //! * Where it can, the kernel carries in their place, by their tables: see `kernel`.
 //! * Decisions are separate from I/O: [`liveness`], `pacing`, `lease`, `director::switch`, `director::hold` and
-//!   [`Pace`] use no socket and no clock.
+//!   [`decisions`] use no socket and no clock.
 //! * In a secure cluster messages are authenticated: see [`auth`].
 //! * `qos` enforces bandwidth guarantees and limits.
 //! * Every drop has a [`Cause`], and is counted.
@@ -71,6 +71,13 @@ mod tempo;
 mod waiter;
 mod way;
 
+/// The decisions about a vNIC's director and its announcements, which the simulator runs too.
+pub mod decisions {
+    pub use crate::director::{Announced, Announcer, Arrival, Following};
+    pub use crate::edge::rounds::{LastRound, Rounds};
+    pub use crate::server::{Course, ReportSchedule, Way, Word, Words};
+}
+
 pub use beacon_watch::BeaconSource;
 pub use cause::Cause;
 pub use clock::Clock;
@@ -79,9 +86,7 @@ pub use counters::{AdapterCounters, Counters, Traffic};
 pub use deadlines::Deadlines;
 #[cfg(feature = "testing")]
 pub use director::SteppedDirector;
-pub use director::{
-    Carry, DirectorAdapter, DirectorDatapath, DirectorTable, LONGEST_HOLD, LanPort, Pace, PortCondition,
-};
+pub use director::{Carry, DirectorAdapter, DirectorDatapath, DirectorTable, LONGEST_HOLD, LanPort, PortCondition};
 pub use edge::kernel::{mac_of, port_state};
 pub use error::{EdgeError, KernelError, Problem, PublishReport, StartError};
 pub use event::{Event, Events};

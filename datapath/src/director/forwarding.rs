@@ -1,7 +1,6 @@
 //! The director's forwarding table. The control plane builds it and replaces it as a whole; it is immutable.
 
 use std::sync::Arc;
-use std::sync::atomic::AtomicU64;
 
 use twinrail_datapath_sys::monotonic_ns;
 use twinrail_proto::domain::{AdapterId, AllowedMacs, Epoch, MacAddress, Name, VlanId, VlanMode};
@@ -12,6 +11,7 @@ use super::hold::Hold;
 use crate::counters::AdapterTally;
 use crate::edge::Uplink;
 use crate::edge::monitor::PortMonitor;
+use crate::edge::rounds::LastRound;
 use crate::fast_map::FastMap;
 use crate::filter::ActiveFilter;
 use crate::frame::FrameView;
@@ -51,8 +51,7 @@ pub(crate) struct Adapter {
     /// This director is a successor, not the home.
     pub standby: bool,
     pub hold: Arc<Hold>,
-    /// The last [`PortMonitor::round`] in which it was announced.
-    pub announced_in: Arc<AtomicU64>,
+    pub announced_in: Arc<LastRound>,
     pub tally: Arc<AdapterTally>,
     /// None: no cell was left.
     pub cell: Option<Cell>,
@@ -235,7 +234,7 @@ fn has_lease(lease: &Lease, cell: Option<&Cell>, now: Nanos) -> bool {
 }
 
 fn is_here(cell: Option<&Cell>, standby: bool) -> bool {
-    cell.and_then(Following::read).map_or(!standby, |it| it.choice.chosen)
+    Following::is_here(cell.and_then(Following::read), standby)
 }
 
 impl Port {

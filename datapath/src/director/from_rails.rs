@@ -1,13 +1,13 @@
 //! The director's thread that forwards frames from the rails to the LAN or to other servers.
 
 use std::sync::Arc;
-use std::sync::atomic::Ordering::Relaxed;
 
 use twinrail_datapath_sys::Readiness;
 use twinrail_proto::domain::{Direction, Epoch};
 use twinrail_proto::rail::RecordHeader;
 
-use super::announce::{Arrival, Arrivals, announcements};
+use super::announce::{Arrivals, announcements};
+use super::announcer::Arrival;
 use super::delivery::{Delivery, Switched};
 use super::following::Following;
 use super::forwarding::{Adapter, Forwarding};
@@ -190,7 +190,7 @@ impl FromRails {
             return;
         };
         let round = table.port(port).monitor().map_or(0, |it| it.round());
-        if adapter.announced_in.swap(round, Relaxed) == round || round == 0 {
+        if !adapter.announced_in.advance_to(round) {
             return;
         }
         for head in announcements(adapter, self.signature) {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use twinrail_datapath_sys::Readiness;
 use twinrail_proto::rail::MacBytes;
 
-use super::announce::{Announcer, Due, announcements};
+use super::announce::{Announcements, Due, announcements};
 use super::delivery::{Delivery, Switched};
 use super::following::Following;
 use super::forwarding::Forwarding;
@@ -37,7 +37,7 @@ pub(crate) struct FromUplinks {
     readers: Readers,
     /// Announcements.
     uplinks: UplinkQueues,
-    pub(super) announcer: Announcer,
+    pub(super) announcer: Announcements,
     signature: Signature,
     due: Vec<Due>,
     gate: LeaseGate,
@@ -103,7 +103,7 @@ impl FromUplinks {
             outbox,
             readers: Readers::new(workers),
             uplinks: UplinkQueues::new(Recorded::Announced, Workers::default(), shared),
-            announcer: Announcer::default(),
+            announcer: Announcements::default(),
             signature: signature(shared.header),
             due: Vec::new(),
             gate: LeaseGate::new(lease, shared),

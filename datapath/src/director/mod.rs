@@ -21,6 +21,7 @@
 //!   the lease of any former home.
 
 mod announce;
+mod announcer;
 mod beacons;
 mod delivery;
 mod following;
@@ -49,8 +50,10 @@ use std::time::Duration;
 use twinrail_datapath_sys::{Epoll, monotonic_ns};
 use twinrail_proto::domain::AdapterId;
 
+pub use announcer::{Announced, Announcer, Arrival};
+pub use following::Following;
 pub use hold::LONGEST_HOLD;
-pub use pace::Pace;
+pub(crate) use pace::Pace;
 pub use port_watch::PortCondition;
 #[cfg(feature = "testing")]
 pub use stepped::SteppedDirector;

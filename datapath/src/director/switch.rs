@@ -3,6 +3,7 @@
 
 use twinrail_proto::rail::{RecordHeader, is_group};
 
+use super::following::Following;
 use super::forwarding::{Adapter, Forwarding, Port};
 use crate::Cause;
 use crate::frame::FrameView;
@@ -35,8 +36,10 @@ pub(crate) fn admit<'t>(
     if !follows && (adapter.standby || header.choice.is_some_and(|it| !it.chosen)) {
         return Err((None, Cause::UnknownAdapter));
     }
-    let (oldest, newest) =
-        if follows { (adapter.epoch_in_use(), adapter.epoch.0 + 1) } else { (adapter.epoch, adapter.epoch.0) };
+    let epochs = match follows {
+        true => Following::admitted_epochs(adapter.following(), adapter.epoch),
+        false => adapter.epoch..=adapter.epoch,
+    };
     let refused = |cause| Err((Some(adapter), cause));
     if adapter.peer != Some(peer) {
         return match table.peers.entry(peer).machine {
@@ -45,8 +48,8 @@ pub(crate) fn admit<'t>(
         };
     }
     match header.epoch {
-        epoch if epoch < oldest => refused(Cause::StaleEpoch),
-        epoch if epoch.0 > newest => refused(Cause::FutureEpoch),
+        epoch if epoch < *epochs.start() => refused(Cause::StaleEpoch),
+        epoch if epoch > *epochs.end() => refused(Cause::FutureEpoch),
         _ if !adapter.carry => refused(Cause::Released),
         _ => Ok((index, adapter)),
     }

@@ -21,6 +21,7 @@ pub mod memory;
 pub mod monitor;
 pub(crate) mod pair;
 pub mod probe_port;
+pub(crate) mod rounds;
 pub(crate) mod settings;
 pub mod tap;
 pub mod vm;

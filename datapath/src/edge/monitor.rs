@@ -12,6 +12,7 @@ use twinrail_datapath_sys::{PacketSocket, link_facts, switch_offloads_off};
 use twinrail_proto::rail::{EthernetHeader, MacBytes, VlanTag, is_group};
 
 use super::probe_port::VLAN_PROBE;
+use super::rounds::Rounds;
 use crate::announcement::{BROADCAST, Signature, port_probe};
 use crate::kernel::lock;
 use crate::rail::Nanos;
@@ -20,10 +21,6 @@ const REQUEST: Signature = *b"ping";
 const REPLY: Signature = *b"pong";
 /// Number of consecutive probes that must show a filter.
 const FILTERED_PROBES: u32 = 3;
-
-/// Spanning tree blocks a port for up to 50 s after its link comes up, so announcements are repeated for longer.
-const ANNOUNCE_FOR: Nanos = 60_000_000_000;
-const ANNOUNCE_EVERY: Nanos = 4_000_000_000;
 
 pub struct PortMonitor {
     /// For announcements and probes, which have priority over frames.
@@ -39,7 +36,7 @@ pub struct PortMonitor {
 struct State {
     mac: MacBytes,
     carrier_ups: Option<u32>,
-    moved_at: Option<Nanos>,
+    rounds: Rounds,
     /// Whether the last probe got replies to the port's MAC, and to the test MAC.
     replies: [bool; 2],
     filtered_probes: u32,
@@ -65,7 +62,7 @@ impl PortMonitor {
         self.mtu.load(Relaxed)
     }
 
-    /// Changes whenever the port's vNICs must be announced again; 0 while that is not needed.
+    /// The value of [`Rounds::current`] at the last tick.
     pub(crate) fn round(&self) -> u64 {
         self.round.load(Relaxed)
     }
@@ -85,13 +82,12 @@ impl PortMonitor {
         let mut state = lock(&self.state);
         state.mac = facts.mac;
         if state.carrier_ups.replace(facts.carrier_ups).is_some_and(|it| it != facts.carrier_ups) || moved {
-            state.moved_at = Some(now);
+            state.rounds.restart(now);
         }
     }
 
     pub(crate) fn tick(&self, now: Nanos) {
-        let moved_at = lock(&self.state).moved_at.filter(|it| now < it + ANNOUNCE_FOR);
-        self.round.store(moved_at.map_or(0, |it| it + (now - it) / ANNOUNCE_EVERY), Relaxed);
+        self.round.store(lock(&self.state).rounds.current(now), Relaxed);
     }
 
     /// Evaluates the last probe, and sends the next one.

@@ -27,7 +27,7 @@ pub(super) const CONFIRM_AFTER: Nanos = 1_000_000;
 const GIVE_UP_AFTER: Nanos = 3_000_000_000;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Way {
+pub enum Way {
     /// The director does not follow this server's choices. It serves only as the home, through user space.
     Fixed,
     /// It follows them: in the tunnel, or with both ends in user space. Bit 0 is rail A, bit 1 rail B.

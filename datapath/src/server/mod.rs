@@ -18,6 +18,7 @@
 //! * Both rails carry load; while one path to the home is down, everything goes by the other.
 
 mod carried;
+mod course;
 mod forwarding;
 mod from_devices;
 mod from_rails;
@@ -41,6 +42,9 @@ use twinrail_datapath_sys::Epoll;
 use twinrail_proto::domain::AdapterId;
 
 pub use carried::Carried;
+pub use course::Course;
+pub use hearing::Way;
+pub use ready::{ReportSchedule, Word, Words};
 #[cfg(feature = "testing")]
 pub use stepped::SteppedServer;
 pub use table::{ServerAdapter, ServerTable};

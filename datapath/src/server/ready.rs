@@ -12,7 +12,7 @@
 
 use std::sync::Arc;
 
-use twinrail_proto::domain::{AdapterId, MAX_DIRECTORS};
+use twinrail_proto::domain::{AdapterId, Epoch, MAX_DIRECTORS};
 use twinrail_proto::rail::Choice;
 
 use super::forwarding::{Adapter, Forwarding};
@@ -29,30 +29,31 @@ const BACKOFF_SHARE: Nanos = 8;
 /// Between two words at other times.
 const SELDOM: Nanos = 1_000_000_000;
 
-/// What one director is told, which is named by its place in the table.
+/// The report for one director.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Word {
+pub struct Word {
     pub director: u32,
     pub choice: Option<Choice>,
 }
 
-/// What is said of one adapter.
+/// The reports on one adapter, for the directors that can be reached.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Words([Option<Word>; MAX_DIRECTORS]);
+pub struct Words([Option<Word>; MAX_DIRECTORS]);
 
 /// What was known of the adapters, and when to say it.
 pub(super) struct Ready {
     tempo: Arc<SharedTempo>,
-    adapters: FastMap<u32, Known>,
+    adapters: FastMap<u32, ReportSchedule>,
     /// When to speak next. None: there is nobody to insist on.
     next: Option<Nanos>,
     /// Until then nothing is due, while the directors with these bits can be reached.
     rest: (Nanos, u64),
 }
 
-#[derive(Clone, Copy)]
-struct Known {
-    epoch: u64,
+/// When the reports on one adapter are due. No clock and no socket.
+#[derive(Clone, Copy, Debug)]
+pub struct ReportSchedule {
+    epoch: Epoch,
     words: Words,
     insist_until: Nanos,
     changed_at: Nanos,
@@ -68,13 +69,14 @@ impl Word {
     }
 }
 
-impl Words {
-    /// Those for directors that can be reached.
-    pub fn of(table: &Forwarding, words: impl Iterator<Item = Word>) -> Self {
-        let mut words = words.filter(|it| table.peers.entry(it.director).is_reachable()).fuse();
+impl FromIterator<Word> for Words {
+    fn from_iter<I: IntoIterator<Item = Word>>(words: I) -> Self {
+        let mut words = words.into_iter().fuse();
         Self(std::array::from_fn(|_| words.next()))
     }
+}
 
+impl Words {
     fn iter(&self) -> impl Iterator<Item = Word> + '_ {
         self.0.iter().map_while(|it| *it)
     }
@@ -87,6 +89,35 @@ impl Words {
     /// The chosen director, and the number of the choice.
     fn chosen(&self) -> Option<(u32, Option<u8>)> {
         self.iter().find(Word::is_chosen).map(|it| (it.director, it.choice.map(|it| it.number)))
+    }
+}
+
+impl ReportSchedule {
+    pub fn new(epoch: Epoch, words: Words, now: Nanos) -> Self {
+        let insist_until = now + INSISTENCE;
+        Self { epoch, words, insist_until, changed_at: now, tell_all_until: now + REPETITION, said: 0 }
+    }
+
+    pub fn follow(&mut self, epoch: Epoch, words: Words, now: Nanos) {
+        if (self.epoch, self.words.chosen()) != (epoch, words.chosen()) {
+            *self = Self::new(epoch, words, now);
+        } else if !self.words.directors().eq(words.directors()) {
+            *self = Self { insist_until: self.insist_until, ..Self::new(epoch, words, now) };
+        } else if self.words != words {
+            *self = Self { words, changed_at: now, ..*self };
+        }
+    }
+
+    /// Sends the reports that are due. Returns whether they must be repeated soon.
+    pub fn send_due(&mut self, home: Option<u32>, now: Nanos, send: impl FnMut(Word)) -> bool {
+        let is_ahead = self.words.chosen().is_some_and(|(director, _)| Some(director) != home);
+        let repeats = is_ahead || now < self.insist_until || now < self.changed_at + REPETITION;
+        let to_all = now < self.tell_all_until || now >= self.said + SELDOM;
+        if to_all {
+            self.said = now;
+        }
+        self.words.iter().filter(|word| to_all || repeats && word.is_chosen()).for_each(send);
+        repeats
     }
 }
 
@@ -111,29 +142,14 @@ impl Ready {
         (self.next, self.rest) = (None, (now + SELDOM, reachable(table)));
         let longest_pause = self.tempo.poll_interval().max(table.peers.slow_interval()).min(LONGEST_POLL_INTERVAL);
         for adapter in table.adapters() {
-            let (epoch, words) = (adapter.epoch.0, words(adapter));
-            let (insist_until, tell_all_until) = (now + INSISTENCE, now + REPETITION);
-            let restarted = Known { epoch, words, insist_until, changed_at: now, tell_all_until, said: 0 };
-            let known = self.adapters.entry(adapter.id.0).or_insert(restarted);
-            if (known.epoch, known.words.chosen()) != (epoch, words.chosen()) {
-                *known = restarted;
-            } else if !known.words.directors().eq(words.directors()) {
-                *known = Known { insist_until: known.insist_until, ..restarted };
-            } else if known.words != words {
-                *known = Known { words, changed_at: now, ..*known };
-            }
+            let words = words(adapter);
+            let first = || ReportSchedule::new(adapter.epoch, words, now);
+            let known = self.adapters.entry(adapter.id.0).or_insert_with(first);
+            known.follow(adapter.epoch, words, now);
             if words.iter().next().is_none() || adapter.device.is_none() {
                 continue;
             }
-            let is_ahead = words.chosen().is_some_and(|(director, _)| Some(director) != adapter.home);
-            let (insists, repeats) = (now < known.insist_until || is_ahead, now < known.changed_at + REPETITION);
-            let to_all = now < known.tell_all_until || now >= known.said + SELDOM;
-            if to_all {
-                known.said = now;
-            }
-            let is_due = |word: &Word| to_all || (insists || repeats) && word.is_chosen();
-            words.iter().filter(is_due).for_each(|word| say(adapter, word));
-            if insists || repeats {
+            if known.send_due(adapter.home, now, |word| say(adapter, word)) {
                 let pause = (now - known.changed_at) / BACKOFF_SHARE;
                 let next = now + pause.clamp(SHORTEST_POLL_INTERVAL, longest_pause);
                 self.next = Some(self.next.map_or(next, |earlier| earlier.min(next)));

@@ -5,9 +5,9 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
-use twinrail_proto::domain::{AdapterId, Epoch, MAX_DIRECTORS, Rail};
-use twinrail_proto::rail::Choice;
+use twinrail_proto::domain::{AdapterId, MAX_DIRECTORS, Rail};
 
+use super::course::Course;
 use super::forwarding::{Adapter, Forwarding};
 use super::hearing::{CONFIRM_AFTER, Hearing, Signs, Way};
 use super::ready::{Word, Words};
@@ -53,18 +53,6 @@ impl Tunnel {
     fn has_taken_over(&self) -> bool {
         !matches!(&self.receiver, BeaconReceiver::Kernel(pairs) if !pairs.have_taken_over())
     }
-}
-
-/// The choice of one vNIC within one epoch. Directors are named by their cells.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Course {
-    epoch: Epoch,
-    home: u32,
-    chosen: u32,
-    /// The one that was chosen before, and until when its frames are taken.
-    before: Option<(u32, Nanos)>,
-    /// See [`Choice::number`].
-    number: u8,
 }
 
 /// What a look has changed.
@@ -177,21 +165,16 @@ impl Steering {
         adapter.candidates().find(|&it| Some(slot(table, it)) == chosen).or(adapter.home)
     }
 
-    /// The report for each candidate. A [`Way::Fixed`] director gets a report only if it is chosen. The previous director
-    /// gets none, so that it serves the vNIC until the new director has announced it.
+    /// The report for each candidate, which it names by its place in the table.
     pub fn words(&self, table: &Forwarding, adapter: &Adapter) -> Words {
         let sent_by = self.director(table, adapter);
-        let course = self.courses.get(&adapter.id.0);
-        let (number, left) = (course.map_or(0, |it| it.number), course.and_then(|it| it.before).map(|it| it.0));
+        let course = self.courses.get(&adapter.id.0).copied().unwrap_or(Course::at_home(adapter.epoch, 0));
         let word = |director| {
-            let chosen = Some(director) == sent_by;
-            match self.way(adapter, slot(table, director)) {
-                Way::Steered(_) if !chosen && left == Some(slot(table, director)) => None,
-                Way::Steered(rails) => Some(Word { director, choice: Some(Choice { chosen, rails, number }) }),
-                Way::Fixed => chosen.then_some(Word { director, choice: None }),
-            }
+            let cell = slot(table, director);
+            let word = course.word(cell, Some(director) == sent_by, self.way(adapter, cell))?;
+            table.peers.entry(director).is_reachable().then_some(Word { director, ..word })
         };
-        Words::of(table, adapter.candidates().filter_map(word))
+        adapter.candidates().filter_map(word).collect()
     }
 
     /// Returns whether a way has changed, and whether a rail or a director has fallen silent.
@@ -245,23 +228,17 @@ impl Steering {
     fn steer(&mut self, table: &Forwarding, adapter: &Adapter, now: Nanos) -> bool {
         let Some(cell) = &adapter.cell else { return false };
         let (epoch, home) = (adapter.epoch, adapter.home.map_or(0, |it| slot(table, it)));
-        let at_home = Course { epoch, home, chosen: home, before: None, number: 0 };
         let inherited = (!self.is_in_force()).then_some((ANY_DIRECTOR, now + LATELY));
-        let former = self.courses.get(&adapter.id.0).copied().unwrap_or(Course { before: inherited, ..at_home });
-        let mut course = if (former.epoch, former.home) == (epoch, home) { former } else { at_home };
-        let chosen = self.choose(table, adapter, &course, now);
-        let hands_over = epoch == former.epoch.next() && former.chosen != 0 && !adapter.paused;
-        let before = match chosen != former.chosen || hands_over {
-            true => Some((former.chosen, now + self.overlap)),
-            false => former.before,
-        };
-        course = Course { chosen, before, ..course };
-        course.number = (former.number + u8::from(chosen != former.chosen)) % 16;
-        course.before.take_if(|(_, until)| now >= *until);
+        let first = Course { before: inherited, ..Course::at_home(epoch, home) };
+        let former = self.courses.get(&adapter.id.0).copied().unwrap_or(first);
+        let next = former.in_epoch(epoch, home);
+        let chosen = self.choose(table, adapter, &next, now);
+        let hands_over = former.hands_over_to(&next, adapter.paused);
+        let course = former.change_to(Course { chosen, ..next }, adapter.paused, self.overlap, now);
         self.courses.insert(adapter.id.0, course);
         if hands_over {
             begin_handover(cell, former.chosen, former.epoch);
-        } else if epoch != former.epoch || before != former.before || course.before.is_none() {
+        } else if epoch != former.epoch || course.before != former.before || course.before.is_none() {
             end_handover(cell);
         }
         let is_heard = || self.hearings.get(&former.chosen).is_some_and(|it| it.heard_for(now).is_some());

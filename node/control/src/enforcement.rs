@@ -14,7 +14,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use twinrail_failover::Moment;
-use twinrail_proto::domain::{AdapterId, Epoch, Name, Profile, Resource, ResourceKind, Revision, UnixMillis};
+use twinrail_proto::domain::{
+    AdapterId, AdminState, Epoch, Name, Profile, Resource, ResourceKind, Revision, UnixMillis, Vnic,
+};
 use twinrail_raft_store::state::{Change, Event, State};
 
 use crate::reports::Reports;
@@ -25,6 +27,14 @@ use crate::{Admitted, Effect};
 /// LAN, which learns of the new home only when that home is ready. A server waits longer than this before it refuses
 /// the old epoch.
 const HAND_OVER: Duration = Duration::from_millis(30);
+
+/// Whether a director that is not a vNIC's home forwards its frames if the server chooses that director. A drained
+/// director is never a successor, but it forwards departing vNICs until their servers have switched.
+pub fn stands_by(state: &State, director: &Name, vnic: &Vnic) -> bool {
+    let is_drained = || state.directors().get(director).is_some_and(|it| it.value.admin_state == AdminState::Drained);
+    let is_on_lan = || state.lans().get(&vnic.settings.lan).is_some_and(|lan| lan.value.uplinks.contains_key(director));
+    vnic.home.successors.contains(director) || is_drained() && is_on_lan()
+}
 
 #[derive(Debug)]
 pub struct Enforcement {

@@ -63,6 +63,7 @@ pub use agents::{AgentEvent, CutOff, ServerPath};
 pub use changes::{Change, Losses, note, planned_change};
 pub use control::Control;
 pub use effect::{Effect, Job};
+pub use enforcement::stands_by;
 pub use event::{Event, Leadership, Member, Path, Peer, Store};
 pub use grace::{ServerLease, StandIns};
 pub use grants::{LeaseGrant, LeaseRequest, Refusal};

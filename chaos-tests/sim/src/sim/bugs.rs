@@ -24,6 +24,7 @@ twinrail_harness::named! { Bug "bug" {
     ReadWithoutQuorum "read-without-quorum" "a leader serves reads without confirming its leadership",
     AnnounceOnce "announce-once" "a home announces an adapter only once",
     AnnounceUnheard "announce-unheard" "a home keeps announcing an adapter whose server is unreachable",
+    PortReturnIgnored "port-return-ignored" "a director does not announce its vNICs again when its LAN port returns",
     MacReusedAtOnce "mac-reused-at-once" "a released MAC can be reused immediately",
     HomeWithoutEpoch "home-without-epoch" "a home change keeps the epoch that directors and agents see",
     WatchSkips "watch-skips" "a resumed watch skips one revision",
@@ -54,6 +55,8 @@ impl harness::Bug for Bug {
         match self {
             // A server and its home must be cut off together for a release that did not wait for them to do harm.
             Self::ReleaseAtOnce | Self::GraceNotAwaited => vec![Kind::Split],
+            // A server must switch to a director whose port is down, and stay there until the port returns.
+            Self::PortReturnIgnored => vec![Kind::NoLan, Kind::Split],
             // A storm makes servers switch, and no commit follows.
             Self::NoReturn => vec![Kind::Storm],
             // A home that does not run misses that it was left.

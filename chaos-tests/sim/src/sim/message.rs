@@ -9,6 +9,7 @@ use twinrail_failover::application::Goal;
 use twinrail_failover::grace::{Boot, Consent, Request};
 use twinrail_failover::{Moment, agent};
 use twinrail_proto::domain::{AdapterId, Epoch, Name, Revision};
+use twinrail_proto::rail::Choice;
 use twinrail_raft_store::state::Operation;
 
 use super::consensus;
@@ -84,9 +85,9 @@ pub enum Message {
 pub struct Word {
     pub adapter: AdapterId,
     pub epoch: Epoch,
-    pub chosen: bool,
-    /// Differs for each choice, also after a restart of the agent.
-    pub number: u64,
+    pub choice: Choice,
+    /// Differs after a restart of the agent.
+    pub agent: u32,
     /// For the invariants.
     pub sent: u64,
 }

@@ -14,15 +14,17 @@ const WORLDS: u64 = 30;
 /// Seeds in which a deliberate bug must show.
 const MOST_SEEDS: u64 = 200;
 /// Where the search begins for bugs that take many seeds. `make sim-bugs` prints the current ones.
-const LATE: [(Bug, u64); 8] = [
-    (Bug::FailedStopIgnored, 149),
+const LATE: [(Bug, u64); 10] = [
+    (Bug::AckBeforeFlush, 138),
+    (Bug::PortReturnIgnored, 125),
     (Bug::NoStallGuard, 44),
+    (Bug::FailedStopIgnored, 26),
+    (Bug::ServerLeaseForAll, 24),
     (Bug::PermitUnrecorded, 22),
     (Bug::MeasurementsIgnored, 21),
     (Bug::ExpiryIgnored, 12),
     (Bug::ExhaustionIgnored, 12),
     (Bug::GradesIgnored, 12),
-    (Bug::AckBeforeFlush, 11),
 ];
 
 #[test]
@@ -85,15 +87,16 @@ fn a_finding_is_made_again_by_a_shorter_schedule() -> Result<()> {
 }
 
 /// What was found once: the flaw that brings it back, and the seed and the faults that show it.
-const FOUND: [(Bug, u64, &str); 3] = [
+const FOUND: [(Bug, u64, &str); 6] = [
     (Bug::AnnounceUnheard, 14, "3531 split d3 s3 for 527"),
     (Bug::WordWithoutNumber, 1, "4000 pause d1 for 40; 4032 kill s2 for 20"),
     // The only director that sees the traffic of s2 fails.
-    (
-        Bug::TrafficIgnored,
-        607,
-        "5048 storm 76 65 115 for 3068; 6095 kill s2 for 5289; 8715 kill s1 for 3695; 9593 part d1 for 1786",
-    ),
+    (Bug::TrafficIgnored, 17, "3050 kill s2 for 6000; 6500 power d3 for 1000"),
+    // The same, but that director is only the successor that s2 chose before its agent died.
+    (Bug::TrafficIgnored, 17, "3000 pause d3 for 60; 3050 kill s2 for 6000; 6500 power d1 for 1000"),
+    // A server chooses a director whose LAN port is down, and no commit follows before the port returns.
+    (Bug::PortReturnIgnored, 601061611, "13325 no-lan d1 for 3163; 14193 power d3 for 2341; 14193 power d4 for 2341"),
+    (Bug::PortReturnIgnored, 601071869, "8560 no-lan d3 for 3118; 9570 split d3 s2 for 5917"),
 ];
 
 #[test]

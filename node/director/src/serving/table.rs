@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use twinrail_datapath::{AdapterQos, Carry, DirectorAdapter, DirectorTable, LanPort, Peer, QosTable};
-use twinrail_proto::domain::{Adapter, AdapterId, AdapterKind, AdminState, Name, Profile, TrafficState, Vnic};
+use twinrail_proto::domain::{Adapter, AdapterId, AdapterKind, Name, Profile, TrafficState, Vnic};
 use twinrail_raft_store::state::{Link, State};
 
 use super::filters::Filters;
@@ -15,11 +15,7 @@ pub fn director_table(state: &State, members: &Members, own: &Name, stands_by: b
     let directors = directors.iter().filter(|(name, _)| *name != own);
     let servers = state.servers().values().filter_map(|it| Some((&it.value.name, it.value.rails?)));
     let lans = state.lans().values().filter_map(|it| Some((&it.value.name, it.value.uplinks.get(own)?)));
-    // A drained director is never a successor. It forwards departing vNICs until their servers have switched.
-    let is_drained = state.directors().get(own).is_some_and(|it| it.value.admin_state == AdminState::Drained);
-    let is_on = |lan: &Name| state.lans().get(lan).is_some_and(|it| it.value.uplinks.contains_key(own));
-    let stands_by =
-        |it: &Vnic| stands_by && (it.home.successors.contains(own) || is_drained && is_on(&it.settings.lan));
+    let stands_by = |vnic: &Vnic| stands_by && twinrail_control::stands_by(state, own, vnic);
     let filters = Filters::new(state);
     let adapters: Vec<_> =
         state.profiles().values().flat_map(|it| adapters(&it.value, own, &stands_by, &filters)).collect();

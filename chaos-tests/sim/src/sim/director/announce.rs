@@ -1,8 +1,7 @@
-//! Announcements: the datapath's own [`Pace`], on the director's clock.
+//! Announcements: the datapath's own [`Announcer`](twinrail_datapath::decisions::Announcer), on the simulated table.
 
-use std::collections::{BTreeMap, BTreeSet};
-
-use twinrail_datapath::{Nanos, Pace};
+use twinrail_datapath::Nanos;
+use twinrail_datapath::decisions::{Announced, Arrival};
 use twinrail_proto::domain::{AdapterId, Epoch};
 
 use super::Director;
@@ -11,79 +10,91 @@ use crate::sim::bugs::Bug;
 use crate::sim::context::Context;
 use crate::sim::observation::Observation;
 
-#[derive(Debug, Default)]
-pub(super) struct Announcer {
-    pending: BTreeMap<AdapterId, Pace>,
-    taken_up: BTreeMap<AdapterId, Epoch>,
-    ever: BTreeSet<AdapterId>,
+struct Entry<'a> {
+    adapter: AdapterId,
+    row: &'a Row,
+    director: &'a Director,
+    ctx: &'a Context,
 }
 
-impl Announcer {
-    pub fn adopt(&mut self, rows: &BTreeMap<AdapterId, Row>, only_once: bool) {
-        let before = std::mem::take(&mut self.taken_up);
-        for (&adapter, row) in rows.iter().filter(|(_, it)| it.home && it.carry) {
-            self.taken_up.insert(adapter, row.epoch);
-            let skipped = !self.ever.insert(adapter) && only_once;
-            if before.get(&adapter) != Some(&row.epoch) {
-                self.pending.remove(&adapter);
-                self.pending.extend((!skipped).then(|| (adapter, Pace::default())));
-            }
+impl Announced for Entry<'_> {
+    fn epoch(&self) -> Epoch {
+        self.row.epoch
+    }
+
+    fn is_here(&self) -> bool {
+        self.row.is_here()
+    }
+
+    fn has_lease(&self, _: Nanos) -> bool {
+        self.director.may_carry(self.adapter, self.ctx)
+    }
+
+    fn heard(&self) -> Option<Nanos> {
+        if self.ctx.has(Bug::AnnounceUnheard) {
+            return Some(self.director.now(self.ctx).as_nanos());
         }
-        let goes_on = |row: &Row| row.carry && (row.home || row.following.is_some());
-        self.pending.retain(|adapter, _| rows.get(adapter).is_some_and(goes_on));
+        let ready = self.row.ready.filter(|ready| ready.epoch == self.row.epoch_in_use());
+        ready.map(|ready| ready.heard.as_nanos())
     }
 
-    /// This director has become the chosen candidate.
-    pub fn begin(&mut self, adapter: AdapterId) {
-        self.pending.insert(adapter, Pace::default());
-    }
-
-    pub fn has_more(&self, adapter: AdapterId) -> bool {
-        self.pending.contains_key(&adapter)
-    }
-
-    fn due(
-        &mut self,
-        rows: &BTreeMap<AdapterId, Row>,
-        covered: &BTreeSet<AdapterId>,
-        unheard: bool,
-        now: Nanos,
-    ) -> Vec<AdapterId> {
-        let mut due = Vec::new();
-        self.pending.retain(|adapter, pace| {
-            if !covered.contains(adapter) {
-                return true;
-            }
-            let Some(row) = rows.get(adapter).filter(|it| it.following.is_none_or(|it| it.chosen)) else {
-                return false;
-            };
-            let ready = row.ready.filter(|it| it.epoch == row.epoch).map(|it| it.heard);
-            let heard = row.following.map(|it| it.heard).or(ready).map(|it| if unheard { now } else { it.as_nanos() });
-            if pace.is_due(heard, now) {
-                due.push(*adapter);
-            }
-            !pace.is_over()
-        });
-        due
+    fn set_awaited(&self, is_awaited: bool) {
+        self.row.is_awaited.set(is_awaited);
     }
 }
 
 impl Director {
-    pub(super) fn announce(&mut self, ctx: &mut Context) {
-        let has_lease = |adapter: &AdapterId| self.may_carry(*adapter, ctx);
-        let covered: BTreeSet<AdapterId> = self.frames.announcer.pending.keys().copied().filter(has_lease).collect();
-        let now = self.now(ctx).as_nanos();
-        let unheard = ctx.has(Bug::AnnounceUnheard);
-        for adapter in self.frames.announcer.due(&self.frames.rows, &covered, unheard, now) {
-            if !self.has_lan {
-                continue;
-            }
-            let row = &self.frames.rows[&adapter];
-            ctx.observe(&Observation::Acted { director: self.me, adapter });
-            let epoch = row.following.map_or(row.epoch, |it| if row.home { it.epoch.max(row.epoch) } else { it.epoch });
-            let (director, mac, sent) = (self.me, row.mac, ctx.now - row.following.map_or(0, |it| it.delay));
-            ctx.observe(&Observation::ToLan { director, adapter, epoch, mac, server: None, sent });
-            ctx.enter_switch(self.me, adapter, mac, None);
+    /// The port's monitor notices a change at once, not after up to 200 ms.
+    pub fn set_lan(&mut self, is_up: bool, ctx: &Context) {
+        self.has_lan = is_up;
+        if is_up && !ctx.has(Bug::PortReturnIgnored) {
+            self.frames.rounds.restart(self.now(ctx).as_nanos());
         }
+    }
+
+    /// Sends the announcements that are due after a report of the vNIC's server.
+    pub(super) fn announce_after_report(&mut self, adapter: AdapterId, is_newly_chosen: bool, ctx: &mut Context) {
+        let now = self.now(ctx).as_nanos();
+        let row = &self.frames.rows[&adapter];
+        if is_newly_chosen {
+            self.frames.announcer.on_arrival(adapter, row.epoch, Arrival::Chosen, now);
+        }
+        if row.is_awaited.take() {
+            self.frames.announcer.on_arrival(adapter, row.epoch, Arrival::Heard, now);
+        }
+        let serves = row.is_here() && self.may_carry(adapter, ctx);
+        if serves && row.announced_in.advance_to(self.frames.rounds.current(now)) {
+            self.send_announcement(adapter, ctx);
+        }
+        self.announce(ctx);
+    }
+
+    pub(super) fn announce(&mut self, ctx: &mut Context) {
+        let now = self.now(ctx);
+        if !self.lease.lives(now) && !ctx.has(Bug::NoLease) {
+            return;
+        }
+        let mut announcer = std::mem::take(&mut self.frames.announcer);
+        let mut due = Vec::new();
+        let entry = |adapter| Some(Entry { adapter, row: self.frames.rows.get(&adapter)?, director: self, ctx });
+        announcer.take_due(entry, now.as_nanos(), |entry, _| due.push(entry.adapter));
+        self.frames.announcer = announcer;
+        for adapter in due {
+            self.send_announcement(adapter, ctx);
+        }
+    }
+
+    fn send_announcement(&mut self, adapter: AdapterId, ctx: &mut Context) {
+        let row = &self.frames.rows[&adapter];
+        let first_epoch = *self.frames.first_announced.entry(adapter).or_insert(row.epoch);
+        if !self.has_lan || ctx.has(Bug::AnnounceOnce) && first_epoch != row.epoch {
+            return;
+        }
+        let director = self.me;
+        let epoch = if row.home { row.epoch_in_use().max(row.epoch) } else { row.epoch_in_use() };
+        let sent = ctx.now - row.report_delay;
+        ctx.observe(&Observation::Acted { director, adapter });
+        ctx.observe(&Observation::ToLan { director, adapter, epoch, mac: row.mac, server: None, sent });
+        ctx.enter_switch(director, adapter, row.mac, None);
     }
 }

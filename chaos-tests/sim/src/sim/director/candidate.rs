@@ -1,70 +1,66 @@
 //! A director as a candidate for a vNIC whose server switches ahead of the commit: the server's last word, and what
 //! the director admits because of it.
 
+use twinrail_datapath::decisions::Following;
 use twinrail_failover::Moment;
 use twinrail_proto::domain::{AdapterId, Epoch};
 
 use super::Director;
-use super::frames::Row;
+use super::frames::{Ready, Row};
 use crate::sim::bugs::Bug;
 use crate::sim::context::Context;
 use crate::sim::message::Word;
 use crate::sim::observation::Observation;
-use crate::sim::queue::Nanos;
-
-/// The last word of the server that was admitted.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct Following {
-    pub epoch: Epoch,
-    pub chosen: bool,
-    number: u64,
-    pub heard: Moment,
-    /// How long it was under way. Only the invariants know that.
-    pub delay: Nanos,
-}
 
 impl Row {
     /// Whether a word or a frame of the bound server may have this epoch.
     pub fn admits(&self, epoch: Epoch) -> bool {
-        let floor = self.following.map_or(self.epoch, |it| it.epoch);
-        let ceiling = if self.ahead { self.epoch.next() } else { self.epoch };
-        self.carry && (floor..=ceiling).contains(&epoch)
+        let is_admitted = match self.ahead {
+            true => Following::admitted_epochs(self.following, self.epoch).contains(&epoch),
+            false => epoch == self.epoch,
+        };
+        self.carry && is_admitted
     }
 
-    /// What a new table keeps of the row that it replaces.
-    pub fn kept_following(&self, before: &Self, ctx: &Context) -> Option<Following> {
-        let same_server = self.server == before.server && self.carry;
-        let overtaken = |it: &Following| self.epoch != before.epoch && self.epoch > it.epoch && !it.chosen;
-        let stays = same_server || (self.ahead && ctx.has(Bug::FollowingSurvivesMove));
-        before.following.filter(|it| stays && !overtaken(it))
+    pub fn is_here(&self) -> bool {
+        self.carry && Following::is_here(self.following, !self.home)
+    }
+
+    pub fn epoch_in_use(&self) -> Epoch {
+        self.following.map_or(self.epoch, |following| following.epoch)
     }
 }
 
 impl Director {
     pub(super) fn on_word(&mut self, server: u8, word: Word, ctx: &mut Context) {
-        let Word { adapter, epoch, chosen, number, sent } = word;
-        let (heard, may_carry) = (self.now(ctx), self.may_carry(adapter, ctx));
-        let Some(row) = self.frames.rows.get_mut(&adapter) else { return };
-        if !may_carry || row.server != server || !row.admits(epoch) {
+        let Word { adapter, epoch, choice, agent, sent } = word;
+        let heard = self.now(ctx);
+        let may_carry = self.may_carry(adapter, ctx);
+        let Some(row) = self.frames.rows.get_mut(&adapter).filter(|row| row.server == server && row.admits(epoch))
+        else {
             return;
-        }
-        let before = row.following.replace(Following { epoch, chosen, number, heard, delay: ctx.now - sent });
+        };
         // It may have missed that another director was chosen meanwhile, and that the LAN has learned that one's port.
-        let same_choice = |it: Following| it.chosen && (it.number == number || ctx.has(Bug::WordWithoutNumber));
-        if chosen && !before.is_some_and(same_choice) {
-            self.frames.announcer.begin(adapter);
+        let former_choice = row.last_choice.replace((agent, choice.number));
+        let is_another_choice = former_choice.is_some_and(|former| former != (agent, choice.number));
+        let was_here = row.is_here() && (!is_another_choice || ctx.has(Bug::WordWithoutNumber));
+        let is_open = row.ready.is_some_and(|ready| ready.epoch == epoch);
+        row.ready = (choice.chosen && (may_carry || is_open)).then_some(Ready { epoch, heard });
+        row.following = Some(Following { epoch, choice });
+        row.report_delay = ctx.now - sent;
+        if choice.chosen && may_carry {
+            self.send_held(adapter, epoch, ctx);
         }
-        if chosen && self.has_lan && !self.frames.announcer.has_more(adapter) {
+        self.announce_after_report(adapter, choice.chosen && !was_here, ctx);
+        if choice.chosen && may_carry && self.has_lan && !self.frames.announcer.has_more(adapter) {
             ctx.observe(&Observation::HeardChosen { director: self.me, adapter });
         }
-        self.send_held(adapter, epoch, ctx);
-        self.announce(ctx);
     }
 
     /// Another director has announced this MAC on the LAN.
     pub fn on_announcement(&mut self, mac: u64) {
         let rows = self.frames.rows.values_mut().filter(|it| self.has_lan && it.mac == mac);
-        rows.flat_map(|it| &mut it.following).for_each(|it| it.chosen = false);
+        rows.flat_map(|it| &mut it.following).for_each(|it| it.choice.chosen = false);
     }
 
     /// Beacons go out while the process runs and its lease lives.

@@ -1,19 +1,21 @@
 //! The frame path: the table of the vNICs, and the frames that pass under it.
 
+use std::cell::Cell;
 use std::collections::{BTreeMap, VecDeque};
 
+use twinrail_control::stands_by;
 use twinrail_datapath::LONGEST_HOLD;
+use twinrail_datapath::decisions::{Announcer, Following, LastRound, Rounds};
 use twinrail_failover::Moment;
 use twinrail_proto::domain::{AdapterId, Epoch, TrafficState as Bound};
 
 use super::Director;
-use super::announce::Announcer;
-use super::candidate::Following;
 use crate::sim::bugs::Bug;
 use crate::sim::context::Context;
 use crate::sim::message::{Frame, Message};
 use crate::sim::network::Node;
 use crate::sim::observation::Observation;
+use crate::sim::queue::Nanos;
 
 /// The most frames of one adapter that wait for a server that is not ready.
 const HELD: usize = 16;
@@ -22,6 +24,9 @@ const HELD: usize = 16;
 pub(super) struct Frames {
     pub rows: BTreeMap<AdapterId, Row>,
     pub announcer: Announcer,
+    pub rounds: Rounds,
+    /// For [`Bug::AnnounceOnce`].
+    pub first_announced: BTreeMap<AdapterId, Epoch>,
     /// The number of frames that each vNIC has sent to the LAN.
     pub forwarded: BTreeMap<AdapterId, u64>,
 }
@@ -35,7 +40,7 @@ pub(super) struct Ready {
 }
 
 /// A vNIC whose home is here, or for which this director stands by.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Row {
     pub epoch: Epoch,
     pub mac: u64,
@@ -43,11 +48,33 @@ pub(super) struct Row {
     /// False: its server must let go; frames towards it wait.
     pub carry: bool,
     pub home: bool,
-    /// The server switches ahead of the commit, so this row uses `following` instead of `ready`.
+    /// The server switches ahead of the commit, so its reports name a choice.
     pub ahead: bool,
     pub following: Option<Following>,
+    /// The agent and the number of the last reported choice.
+    pub last_choice: Option<(u32, u8)>,
+    /// How long the last report was under way. Only the invariants know that.
+    pub report_delay: Nanos,
     pub ready: Option<Ready>,
+    /// An announcement waits for the next report.
+    pub is_awaited: Cell<bool>,
+    pub announced_in: LastRound,
     held: VecDeque<Frame>,
+}
+
+impl Row {
+    /// Keeps what the server has reported, from the row that this one replaces.
+    fn keep(&mut self, before: Self, ctx: &Context) {
+        if self.server == before.server && self.carry || self.ahead && ctx.has(Bug::FollowingSurvivesMove) {
+            self.following = before.following.map(|following| following.advanced_to(self.epoch));
+            self.last_choice = before.last_choice;
+            self.report_delay = before.report_delay;
+            self.ready = before.ready;
+        }
+        self.is_awaited = before.is_awaited;
+        self.announced_in = before.announced_in;
+        self.held = before.held;
+    }
 }
 
 /// An adapter's epoch as directors and agents see it.
@@ -68,15 +95,14 @@ impl Director {
                 ctx.observe(&Observation::TableCarries { director, adapter, epoch, server });
             }
             if let Some(before) = before {
-                row.following = row.kept_following(&before, ctx);
-                row.ready = before.ready;
-                row.held = before.held;
+                row.keep(before, ctx);
             }
             self.frames.rows.insert(adapter, row);
             self.frames.forwarded.entry(adapter).or_default();
         }
-        self.frames.announcer.adopt(&self.frames.rows, ctx.has(Bug::AnnounceOnce));
-        self.frames.rows.iter().filter(|(_, it)| it.home && it.carry).map(|(id, it)| (*id, it.epoch)).collect()
+        let at_home = self.frames.rows.iter().filter(|(_, it)| it.home && it.carry).map(|(id, it)| (*id, it.epoch));
+        self.frames.announcer.adopt(at_home.clone());
+        at_home.collect()
     }
 
     fn wanted_rows(&self, ctx: &Context) -> Vec<(AdapterId, Row)> {
@@ -91,10 +117,9 @@ impl Director {
             let ahead = ctx.params.switches_ahead(server, self.me);
             for vnic in profile.vnics.values() {
                 let home = vnic.home.director.as_ref() == Some(&self.name);
-                if home || (ahead && carry && vnic.home.successors.contains(&self.name)) {
+                if home || (ahead && carry && stands_by(&self.state, &self.name, vnic)) {
                     let (epoch, mac) = (seen_epoch(vnic.home.epoch, ctx), vnic.mac.to_u64());
-                    let (following, ready, held) = Default::default();
-                    rows.push((vnic.id, Row { epoch, mac, server, carry, home, ahead, following, ready, held }));
+                    rows.push((vnic.id, Row { epoch, mac, server, carry, home, ahead, ..Row::default() }));
                 }
             }
         }
@@ -115,6 +140,12 @@ impl Director {
         ctx.observe(&Observation::ToLan { director, adapter, epoch, mac, server: Some(server), sent });
         *self.frames.forwarded.entry(adapter).or_default() += 1;
         ctx.enter_switch(self.me, adapter, mac, Some(frame));
+        // To the kernel's programs, a frame also reports the server's choice.
+        let row = self.frames.rows.get_mut(&adapter).filter(|_| ctx.params.kernels_forward(server, director));
+        if let Some(following) = row.and_then(|row| row.following.as_mut()) {
+            following.epoch = epoch;
+            following.choice.chosen = true;
+        }
     }
 
     /// From the LAN, towards a server.
@@ -152,8 +183,7 @@ impl Director {
         }
         row.ready = Some(Ready { epoch, heard });
         self.send_held(adapter, epoch, ctx);
-        // An announcement that waits for the server goes out now: the datapath looks every millisecond, and this director's tick is rarer.
-        self.announce(ctx);
+        self.announce_after_report(adapter, false, ctx);
     }
 
     pub(super) fn send_held(&mut self, adapter: AdapterId, epoch: Epoch, ctx: &mut Context) {

@@ -5,8 +5,10 @@
 
 use std::time::Duration;
 
+use twinrail_datapath::decisions::{Course, ReportSchedule, Way, Words};
 use twinrail_failover::ahead::{HOME, RETURN_AFTER, choose};
 use twinrail_proto::domain::{AdapterId, Epoch};
+use twinrail_proto::rail;
 
 use super::Server;
 use crate::sim::bugs::Bug;
@@ -26,40 +28,68 @@ pub(super) struct Beacons {
     last: Nanos,
 }
 
+/// The datapath's own [`Course`], which numbers the directors from 1.
 #[derive(Debug)]
 pub(super) struct Choice {
-    pub epoch: Epoch,
+    course: Course,
     /// The home, and then the successors that this server can switch to.
     pub candidates: Vec<u8>,
-    pub chosen: u8,
-    /// When it was made. That is its number, too.
-    pub since: Nanos,
-    /// The one that was chosen before in this epoch.
-    before: Option<u8>,
+    reports: Option<ReportSchedule>,
 }
 
 impl Choice {
-    pub fn at_home(epoch: Epoch, candidates: Vec<u8>, now: Nanos) -> Self {
-        Self { epoch, chosen: candidates[HOME], candidates, since: now, before: None }
+    pub fn at_home(epoch: Epoch, candidates: Vec<u8>) -> Self {
+        Self { course: Course::at_home(epoch, cell(candidates[HOME])), candidates, reports: None }
     }
 
-    pub fn home(&self) -> u8 {
-        self.candidates[HOME]
+    /// Each new epoch begins at home. A new list of successors leaves the choice as it is.
+    pub fn follow(&mut self, epoch: Epoch, candidates: Vec<u8>, now: Nanos) {
+        self.change_to(self.course.in_epoch(epoch, cell(candidates[HOME])), now);
+        self.candidates = candidates;
+    }
+
+    pub fn epoch(&self) -> Epoch {
+        self.course.epoch
+    }
+
+    pub fn chosen(&self) -> u8 {
+        director(self.course.chosen)
     }
 
     pub fn takes(&self, director: u8, epoch: Epoch, now: Nanos) -> bool {
-        let just_left = self.before == Some(director) && now < self.since + TAKEN_AFTER_LEAVING;
-        epoch == self.epoch && (director == self.chosen || just_left)
+        let just_left = self.course.before.is_some_and(|(before, until)| before == cell(director) && now < until);
+        epoch == self.epoch() && (director == self.chosen() || just_left)
     }
 
     /// The choice is kept by name, because a new list gives the places to other directors.
     pub fn choose(&mut self, heard_for: &[Option<Duration>], now: Nanos) {
-        let place = self.candidates.iter().position(|it| *it == self.chosen).unwrap_or(self.candidates.len());
-        let chosen = self.candidates[choose(place, heard_for)];
-        if chosen != self.chosen {
-            (self.before, self.chosen, self.since) = (Some(self.chosen), chosen, now);
-        }
+        let place = self.candidates.iter().position(|it| *it == self.chosen()).unwrap_or(self.candidates.len());
+        let chosen = cell(self.candidates[choose(place, heard_for)]);
+        self.change_to(Course { chosen, ..self.course }, now);
     }
+
+    /// The reports that are due, each with its director. `way_to` returns `None` for a director that is unreachable.
+    pub fn due_reports(&mut self, way_to: impl Fn(u8) -> Option<Way>, now: Nanos) -> Vec<(u8, Option<rail::Choice>)> {
+        let word = |&to: &u8| self.course.word(cell(to), to == self.chosen(), way_to(to)?);
+        let words: Words = self.candidates.iter().filter_map(word).collect();
+        let reports = self.reports.get_or_insert_with(|| ReportSchedule::new(self.course.epoch, words, now));
+        reports.follow(self.course.epoch, words, now);
+        let mut due = Vec::new();
+        reports.send_due(Some(self.course.home), now, |word| due.push((director(word.director), word.choice)));
+        due
+    }
+
+    fn change_to(&mut self, next: Course, now: Nanos) {
+        self.course = self.course.change_to(next, false, TAKEN_AFTER_LEAVING, now);
+    }
+}
+
+fn cell(director: u8) -> u32 {
+    u32::from(director) + 1
+}
+
+fn director(cell: u32) -> u8 {
+    (cell - 1) as u8
 }
 
 impl Server {

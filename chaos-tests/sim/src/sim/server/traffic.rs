@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use twinrail_datapath::decisions::Way;
 use twinrail_failover::agent::Route;
 use twinrail_proto::domain::{AdapterId, Epoch};
 
@@ -12,12 +13,11 @@ use crate::sim::context::Context;
 use crate::sim::message::{Device, Frame, FrameKind, Message, Word};
 use crate::sim::network::Node;
 use crate::sim::observation::Observation;
-use crate::sim::queue::{MILLI, Nanos, SECOND};
+use crate::sim::queue::{MILLI, Nanos};
 
 const SPEAK_EVERY: Nanos = 100 * MILLI;
-/// For so long after a change a server says at every tick that it is ready, afterwards seldom (`datapath::server::ready`).
-const INSIST: Nanos = 3 * SECOND;
-const SELDOM: Nanos = SECOND;
+/// The rails that a server reports. The simulated directors do not choose between them.
+const BOTH_RAILS: u8 = 3;
 /// Of a thousand frames, how many are of a server that lies.
 const LIES: u64 = 20;
 
@@ -29,16 +29,12 @@ pub(super) struct Vnic {
     /// Its next home has not spoken yet.
     waits: bool,
     speak_at: Nanos,
-    ready_at: Nanos,
-    /// The epoch, the chosen candidate, and whether the home is reached.
-    known: Option<(Epoch, u8, bool)>,
-    insist_until: Nanos,
 }
 
 impl Server {
     /// The director that a vNIC's frames go to, and their epoch.
     pub fn sends_by(&self, adapter: AdapterId) -> Option<(u8, Epoch)> {
-        self.vnics.get(&adapter)?.choice.as_ref().map(|it| (it.chosen, it.epoch))
+        self.vnics.get(&adapter)?.choice.as_ref().map(|it| (it.chosen(), it.epoch()))
     }
 
     pub(super) fn follow_vnics(&mut self, ctx: &Context) {
@@ -49,7 +45,7 @@ impl Server {
         for (&adapter, route) in &self.table {
             let Some(&Device::Vnic { mac }) = self.devices.get(&adapter) else { continue };
             let speak_at = ctx.now + 7 * MILLI;
-            let fresh = Vnic { mac, choice: None, waits: false, speak_at, ready_at: 0, known: None, insist_until: 0 };
+            let fresh = Vnic { mac, choice: None, waits: false, speak_at };
             let waits = self.agent.waiting().any(|it| it == adapter);
             let mut vnic = Vnic { mac, waits, ..before.remove(&adapter).unwrap_or(fresh) };
             vnic.follow(route.epoch, self.candidates(adapter, route, ctx), ctx.now);
@@ -68,7 +64,7 @@ impl Server {
 
     /// The agent is gone. Its kernel goes on where the chosen director's kernel carries too.
     pub(super) fn leave_vnics(&mut self, ctx: &Context) {
-        let goes_on = |it: &Choice| ctx.params.kernels_forward(self.me, it.chosen);
+        let goes_on = |it: &Choice| ctx.params.kernels_forward(self.me, it.chosen());
         self.vnics.retain(|_, it| it.choice.as_ref().is_some_and(goes_on));
         self.inherited = true;
     }
@@ -94,40 +90,36 @@ impl Server {
     }
 
     fn choose(&self, adapter: AdapterId, vnic: &mut Vnic, ctx: &mut Context) {
-        let steers = ctx.params.user_space_switches || ctx.params.has_kernel(self.node());
-        let Some(choice) = vnic.choice.as_mut().filter(|_| steers) else { return };
-        let before = choice.chosen;
+        let Some(choice) = &mut vnic.choice else { return };
+        let before = choice.chosen();
         choice.choose(&self.heard_for(adapter, choice, ctx), ctx.now);
-        if choice.chosen != before {
-            ctx.observe(&Observation::Chose { server: self.me, adapter, epoch: choice.epoch, director: choice.chosen });
+        if choice.chosen() != before {
+            let director = choice.chosen();
+            ctx.observe(&Observation::Chose { server: self.me, adapter, epoch: choice.epoch(), director });
         }
     }
 
     fn say_ready(&self, adapter: AdapterId, vnic: &mut Vnic, ctx: &mut Context) {
-        let Some(choice) = &vnic.choice else { return };
-        let (epoch, reachable) = (choice.epoch, self.reaches(choice.home()));
-        let now = (epoch, choice.chosen, reachable);
-        if vnic.known.replace(now) != Some(now) {
-            vnic.insist_until = ctx.now + INSIST;
-        }
-        if ctx.now >= vnic.insist_until && ctx.now < vnic.ready_at && choice.chosen == choice.home() {
-            return;
-        }
-        vnic.ready_at = ctx.now + SELDOM;
-        for &director in &choice.candidates {
-            if ctx.params.switches_ahead(self.me, director) {
-                let (chosen, number) = (director == choice.chosen, choice.since);
-                let word = Word { adapter, epoch, chosen, number, sent: ctx.now };
-                ctx.send(self.node(), Node::Director(director), Message::Word(word));
-            } else if reachable {
-                ctx.send_frame(self.node(), Node::Director(director), Message::Ready { adapter, epoch });
+        let Some(choice) = &mut vnic.choice else { return };
+        let epoch = choice.epoch();
+        let way_to = |director| {
+            let way = if ctx.params.switches_ahead(self.me, director) { Way::Steered(BOTH_RAILS) } else { Way::Fixed };
+            self.reaches(director).then_some(way)
+        };
+        for (director, choice) in choice.due_reports(way_to, ctx.now) {
+            let to = Node::Director(director);
+            if let Some(choice) = choice {
+                let word = Word { adapter, epoch, choice, agent: self.life, sent: ctx.now };
+                ctx.send(self.node(), to, Message::Word(word));
+            } else {
+                ctx.send_frame(self.node(), to, Message::Ready { adapter, epoch });
             }
         }
     }
 
     fn send(&self, adapter: AdapterId, mac: u64, choice: &Choice, kind: FrameKind, ctx: &mut Context) {
-        let frame = Frame { adapter, epoch: choice.epoch, mac, kind, sent: ctx.now };
-        ctx.send_frame(self.node(), Node::Director(choice.chosen), Message::Frame(frame));
+        let frame = Frame { adapter, epoch: choice.epoch(), mac, kind, sent: ctx.now };
+        ctx.send_frame(self.node(), Node::Director(choice.chosen()), Message::Frame(frame));
     }
 
     /// Sends as an adapter that is not its own, or as its own with another's address.
@@ -150,22 +142,17 @@ impl Server {
             return;
         }
         ctx.observe(&Observation::ToDevice { server: self.me, adapter, epoch, mac });
-        if kind == FrameKind::Ping && !(vnic.waits && ctx.params.switches_ahead(self.me, choice.chosen)) {
+        if kind == FrameKind::Ping && !(vnic.waits && ctx.params.switches_ahead(self.me, choice.chosen())) {
             self.send(adapter, vnic.mac, choice, FrameKind::Pong, ctx);
         }
     }
 }
 
 impl Vnic {
-    /// Each new route begins at home. A new list of successors leaves the choice as it is.
     fn follow(&mut self, epoch: Epoch, candidates: Option<Vec<u8>>, now: Nanos) {
         match (&mut self.choice, candidates) {
-            (Some(choice), Some(candidates)) if choice.epoch == epoch => {
-                if choice.candidates != candidates {
-                    (choice.candidates, self.known) = (candidates, None);
-                }
-            }
-            (choice, candidates) => *choice = candidates.map(|it| Choice::at_home(epoch, it, now)),
+            (Some(choice), Some(candidates)) => choice.follow(epoch, candidates, now),
+            (choice, candidates) => *choice = candidates.map(|it| Choice::at_home(epoch, it)),
         }
     }
 }

@@ -108,7 +108,7 @@ impl World {
             Kind::Jump => self.with_director(nodes[0], |it| it.clock.jump(numbers[0])),
             Kind::SlowArray => self.array.slow = numbers[0] as u64,
             Kind::NoArray => self.cut_array(nodes[0], true),
-            Kind::NoLan => self.with_director(nodes[0], |it| it.has_lan = false),
+            Kind::NoLan => self.set_lan(nodes[0], false),
             _ => self.cut(&fault, true),
         }
     }
@@ -133,8 +133,14 @@ impl World {
             Kind::Jump => self.with_director(nodes[0], |it| it.clock.jump(-numbers[0])),
             Kind::SlowArray => self.array.slow = self.ctx.params.slow_writes,
             Kind::NoArray => self.cut_array(nodes[0], false),
-            Kind::NoLan => self.with_director(nodes[0], |it| it.has_lan = true),
+            Kind::NoLan => self.set_lan(nodes[0], true),
             _ => self.cut(&fault, false),
+        }
+    }
+
+    fn set_lan(&mut self, node: Node, is_up: bool) {
+        if let Some(director) = self.directors.iter_mut().find(|director| director.node() == node) {
+            director.set_lan(is_up, &self.ctx);
         }
     }
 
