@@ -87,6 +87,10 @@ impl Announced for Entry<'_> {
         self.adapter.epoch
     }
 
+    fn epoch_in_use(&self) -> Epoch {
+        self.adapter.epoch_in_use()
+    }
+
     fn is_here(&self) -> bool {
         self.adapter.carry && self.adapter.is_here()
     }

@@ -18,6 +18,8 @@ const REPETITIONS_A_TURN: usize = 64;
 pub trait Announced {
     /// The epoch in the table.
     fn epoch(&self) -> Epoch;
+    /// The epoch that its server follows.
+    fn epoch_in_use(&self) -> Epoch;
     /// Whether its server may send, and does so through this director.
     fn is_here(&self) -> bool;
     fn has_lease(&self, now: Nanos) -> bool;
@@ -89,22 +91,25 @@ impl Announcer {
         for id in due.collect::<Vec<_>>() {
             let Some((epoch, mut pace)) = self.pending.remove(&id) else { continue };
             self.schedule(id, None);
-            let Some(adapter) = table(id).filter(|adapter| adapter.epoch() == epoch && adapter.is_here()) else {
-                continue;
-            };
+            let Some(adapter) = table(id).filter(A::is_here) else { continue };
             if !adapter.has_lease(now) {
                 self.unleased.insert(id, epoch);
                 continue;
             }
             // Set first, so that a report which arrives meanwhile is either seen here or passed on.
             adapter.set_awaited(true);
+            // A new epoch has another home. The announcements continue only if the server chooses this director in it.
+            if adapter.epoch() != epoch && adapter.epoch_in_use() < adapter.epoch() {
+                self.pending.insert(id, (epoch, Pace::default()));
+                continue;
+            }
             if pace.is_due(adapter.heard(), now) {
                 announce(&adapter, pace.sent());
             }
             adapter.set_awaited(pace.awaits_server());
             if !pace.is_over() {
                 let deadline = pace.deadline();
-                self.pending.insert(id, (epoch, pace));
+                self.pending.insert(id, (adapter.epoch(), pace));
                 self.schedule(id, deadline);
             }
         }
@@ -129,5 +134,74 @@ impl Announcer {
         let sent = self.pending.get(&id).map(|(_, pace)| pace.sent());
         self.firsts.set(id, deadline.filter(|_| sent == Some(0)));
         self.repetitions.set(id, deadline.filter(|_| sent > Some(0)));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const MS: Nanos = 1_000_000;
+    const VNIC: AdapterId = AdapterId(1);
+
+    /// A vNIC at a successor, whose server reports all the time.
+    #[derive(Clone, Copy)]
+    struct Standby {
+        epoch: u64,
+        epoch_in_use: u64,
+        is_chosen: bool,
+        has_lease: bool,
+        now: Nanos,
+    }
+
+    impl Announced for Standby {
+        fn epoch(&self) -> Epoch {
+            Epoch(self.epoch)
+        }
+
+        fn epoch_in_use(&self) -> Epoch {
+            Epoch(self.epoch_in_use)
+        }
+
+        fn is_here(&self) -> bool {
+            self.is_chosen
+        }
+
+        fn has_lease(&self, _: Nanos) -> bool {
+            self.has_lease
+        }
+
+        fn heard(&self) -> Option<Nanos> {
+            Some(self.now)
+        }
+
+        fn set_awaited(&self, _: bool) {}
+    }
+
+    /// The number of announcements in each phase of 3 s. The server has chosen this director before the first.
+    fn announcements<const N: usize>(phases: [Standby; N]) -> [usize; N] {
+        let mut announcer = Announcer::default();
+        announcer.on_arrival(VNIC, phases[0].epoch(), Arrival::Chosen, 0);
+        let mut now = 0;
+        phases.map(|phase| {
+            let mut count = 0;
+            announcer.adopt(std::iter::empty());
+            for _ in 0..300 {
+                now += 10 * MS;
+                announcer.on_arrival(VNIC, phase.epoch(), Arrival::Heard, now);
+                announcer.take_due(|_| Some(Standby { now, ..phase }), now, |_, _| count += 1);
+            }
+            count
+        })
+    }
+
+    #[test]
+    fn a_successor_that_catches_up_announces_if_the_server_chooses_it_in_the_new_epoch() {
+        let behind = Standby { epoch: 2, epoch_in_use: 2, is_chosen: true, has_lease: false, now: 0 };
+        let current = Standby { epoch: 3, epoch_in_use: 3, has_lease: true, ..behind };
+        let server_is_behind = Standby { epoch_in_use: 2, ..current };
+        assert_eq!(announcements([Standby { epoch_in_use: 3, ..behind }, current]), [0, 9]);
+        assert_eq!(announcements([behind, server_is_behind, current]), [0, 0, 9]);
+        assert_eq!(announcements([behind, server_is_behind, Standby { is_chosen: false, ..current }]), [0, 0, 0]);
     }
 }

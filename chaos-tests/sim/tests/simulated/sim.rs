@@ -108,6 +108,14 @@ fn what_was_found_does_not_come_back() {
     }
 }
 
+/// d4 restarts from an old snapshot. s1 chooses it before it has caught up with the epoch, and before it has a lease.
+#[test]
+fn a_successor_that_was_behind_announces_its_vnic() {
+    let faults = "4057 power d1 for 5871; 4057 power d2 for 5871; 4057 power d4 for 5871; 6123 power-all for 361; \
+                  7232 part d1 for 3244; 8478 split d4 s1 for 3367; 8917 fail-flush d2 for 510; 10712 power d4 for 591";
+    said(&["--seed", "730049397164", "--faults", faults]);
+}
+
 /// One profile of s3 continues under its grace, while another one has lost its adapters and must move to a spare.
 #[test]
 fn a_server_may_be_replaced_although_a_cut_off_director_forwards_its_frames() {

@@ -22,6 +22,10 @@ impl Announced for Entry<'_> {
         self.row.epoch
     }
 
+    fn epoch_in_use(&self) -> Epoch {
+        self.row.epoch_in_use()
+    }
+
     fn is_here(&self) -> bool {
         self.row.is_here()
     }
