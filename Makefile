@@ -26,9 +26,9 @@ help:
 	@echo 'make deb             build the Debian packages in target/debian; VERSION=0.6.0 overrides their version'
 	@echo 'make rpm             build the packages for Rocky Linux and RHEL 9 in target/rpm'
 	@echo 'make test-guest      test RDMA, Fibre Channel, TCMU and LIO under QEMU; TRIAL=rdma_cluster selects tests'
-	@echo 'make sim             simulate clusters with random faults on a virtual clock; SEEDS=1000, or SEED=7 for one run'
+	@echo 'make sim             simulate clusters with random faults on a virtual clock; SEEDS=1000 FROM=1, or SEED=7 for one run'
 	@echo 'make sim-bugs        check that the simulator finds each deliberate bug'
-	@echo 'make sim-full        simulate with real directors, openraft and gRPC; SEEDS=200, or SEED=7 for one run'
+	@echo 'make sim-full        simulate with real directors, openraft and gRPC; SEEDS=200 FROM=1, or SEED=7 for one run'
 	@echo 'make sim-full-bugs   check that the full-stack simulator finds each deliberate bug'
 	@echo 'make model           explore every state of the failover models; MODEL=disk,move selects models'
 	@echo 'make model-rules     disable each safety rule and print the counterexample; RULE=fence selects a rule'
@@ -116,19 +116,21 @@ rpm:
 	@node/rpm/build target/release/twinrail target/rpm $(VERSION)
 
 SEEDS ?= 1000
+FROM ?= 1
+WORLDS = $(if $(SEED),--seed $(SEED),--from $(FROM) --seeds $(SEEDS))
 
 # Does not require root.
 sim sim-bugs:
 	@$(DEPS) build
 	@$(BUILD_RELEASE) --bin sim
-	@target/release/sim $(if $(filter sim-bugs,$@),--bugs --seeds 200,$(if $(SEED),--seed $(SEED),--seeds $(SEEDS)))
+	@target/release/sim $(if $(filter sim-bugs,$@),--bugs --seeds 200,$(WORLDS))
 
 # Requires gcc: each simulation is a process with a preloaded library that derives all randomness from the seed.
 sim-full: SEEDS = 200
 sim-full sim-full-bugs:
 	@$(DEPS) build
 	@cargo build --release --locked --workspace --bin sim-full
-	@target/release/sim-full $(if $(filter sim-full-bugs,$@),--bugs --seeds 40,$(if $(SEED),--seed $(SEED),--seeds $(SEEDS)))
+	@target/release/sim-full $(if $(filter sim-full-bugs,$@),--bugs --seeds 40,$(WORLDS))
 
 # Does not require root.
 model model-rules:

@@ -20,7 +20,7 @@
 //! Each world runs in its own process, because clocks and randomness belong to the process (`process`, `seeded.c`). The
 //! same seed gives the same world, bit for bit.
 //!
-//! `make sim-full`, or `cargo run --release -p twinrail-sim-full -- --help`.
+//! `make sim-full`, and then `target/release/sim-full --help`.
 
 pub mod bugs;
 mod clients;

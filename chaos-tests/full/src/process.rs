@@ -48,7 +48,6 @@ impl Simulator for Worlds {
     type Bug = Bug;
     type Figures = Figures;
 
-    const COMMAND: &str = "cargo run --release -p twinrail-sim-full";
     const SEEDS: u64 = 200;
     /// Each takes seconds.
     const SHRINK_RUNS: usize = 40;

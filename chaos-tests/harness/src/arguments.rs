@@ -88,11 +88,7 @@ impl<S: Simulator> Arguments<S> {
         let last = self.seed.unwrap_or(self.from.saturating_add(self.seeds - 1));
         in_parallel(options.seed..=last, self.at_a_time.max(1), |seed| {
             let options = Options { seed, ..options.clone() };
-            let outcome = simulator.run(&options)?;
-            if self.twice > 0 && seed.is_multiple_of(self.twice) {
-                let again = simulator.run(&Options { lines: false, ..options.clone() })?;
-                ensure!(again == outcome, "seed {seed} is not deterministic: {outcome:?} and {again:?}");
-            }
+            let outcome = self.run_seed(simulator, &options).with_context(|| format!("`{}`", command_for(seed)))?;
             if outcome.finding.is_some() {
                 let shorten = findings.fetch_add(1, Ordering::Relaxed) < SHORTENED
                     && (S::SHRINKS_GIVEN || options.schedule.is_none());
@@ -109,6 +105,15 @@ impl<S: Simulator> Arguments<S> {
         );
         println!("{}", S::summary(&figures));
         Ok(findings == 0)
+    }
+
+    fn run_seed(&self, simulator: &S, options: &Options<S::Bug>) -> Result<Outcome<S::Figures>> {
+        let outcome = simulator.run(options)?;
+        if self.twice > 0 && options.seed.is_multiple_of(self.twice) {
+            let again = simulator.run(&Options { lines: false, ..options.clone() })?;
+            ensure!(again == outcome, "the simulation is not deterministic: {outcome:?} and {again:?}");
+        }
+        Ok(outcome)
     }
 
     fn find_bugs(&self, simulator: &S) -> Result<bool> {
@@ -132,6 +137,11 @@ fn list<T: Named>(heading: &str) {
     T::ALL.iter().for_each(|it| println!("  {it:30} {}", it.what()));
 }
 
+/// The command that runs this seed again, with the program that is running now.
+pub fn command_for(seed: u64) -> String {
+    format!("{} --seed {seed}", std::env::args().next().unwrap_or_default())
+}
+
 /// Prints a finding, and the line that makes it again.
 fn tell<S: Simulator>(
     simulator: &S,
@@ -142,7 +152,7 @@ fn tell<S: Simulator>(
     let Outcome { seed, finding: Some(found), schedule, .. } = outcome else { return Ok(()) };
     let schedule = if shorten { simulator.shrink(options, outcome.clone())?.schedule } else { schedule.clone() };
     let (at, bug) = (found.at as f64 / 1e6, options.bug.map(|it| format!(" --bug {it}")).unwrap_or_default());
-    let again = format!("{} -- --seed {seed}{bug} --faults '{schedule}'", S::COMMAND);
+    let again = format!("{}{bug} --faults '{schedule}'", command_for(*seed));
     println!("seed {seed}: {} violated at {at:.1} ms: {}\n  {again}", found.invariant, found.detail);
     Ok(())
 }

@@ -11,7 +11,7 @@ mod schedule;
 mod search;
 mod shrink;
 
-pub use arguments::Arguments;
+pub use arguments::{Arguments, command_for};
 pub use names::{Named, find};
 pub use schedule::{Argument, Fault, FaultKind, Takes, parse_schedule, read_lines, write_schedule};
 pub use search::{Bug, Finding, Options, Outcome, Simulator, in_parallel, spread};

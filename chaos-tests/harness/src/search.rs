@@ -66,8 +66,6 @@ pub trait Simulator: Sync {
     /// What it counts and measures in a world.
     type Figures: Clone + Debug + PartialEq + Send;
 
-    /// What starts it, for the line that reproduces a finding.
-    const COMMAND: &str;
     /// How many seeds it runs where nobody says.
     const SEEDS: u64;
     /// Worlds that are spent on shortening one finding.

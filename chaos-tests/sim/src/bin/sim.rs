@@ -7,6 +7,9 @@ use twinrail_harness as harness;
 use twinrail_sim::sim::invariants;
 use twinrail_sim::sim::run::{SEED, Sim};
 
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
 #[derive(Parser)]
 #[command(about = "Simulate clusters on a virtual clock. Fails if an invariant is violated")]
 struct CommandLine {
@@ -20,7 +23,7 @@ struct CommandLine {
 fn main() -> ExitCode {
     let default = std::panic::take_hook();
     std::panic::set_hook(Box::new(move |panic| {
-        eprintln!("seed {}: the simulation panicked", SEED.get());
+        eprintln!("seed {}: the simulation panicked\n  {}", SEED.get(), harness::command_for(SEED.get()));
         default(panic);
     }));
     let CommandLine { arguments, invariant } = CommandLine::parse();

@@ -22,7 +22,7 @@
 //! minute, and proves nothing about openraft: the full-stack simulator (`chaos-tests/full`) runs whole directors with it.
 //! Membership does not change here.
 //!
-//! `make sim`, or `cargo run --release -p twinrail-sim --bin sim -- --help`.
+//! `make sim`, and then `target/release/sim --help`.
 
 mod bad_path;
 pub mod bugs;

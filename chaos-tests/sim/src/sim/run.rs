@@ -77,7 +77,6 @@ impl Simulator for Sim {
     type Bug = Bug;
     type Figures = Figures;
 
-    const COMMAND: &str = "cargo run --release -p twinrail-sim --bin sim";
     const SEEDS: u64 = 1000;
     const SHRINK_RUNS: usize = 120;
     const SHRINKS_GIVEN: bool = true;

@@ -116,6 +116,17 @@ fn a_successor_that_was_behind_announces_its_vnic() {
     said(&["--seed", "730049397164", "--faults", faults]);
 }
 
+#[test]
+fn the_printed_command_repeats_a_violation() {
+    let finding = |output: Output| {
+        let text = String::from_utf8(output.stdout).unwrap();
+        assert!(!output.status.success() && text.contains("isolation violated"), "{text}");
+        text.lines().nth(1).unwrap().to_owned()
+    };
+    let command = finding(sim(&["--from", "1000000000001", "--seeds", "1", "--bug", "no-isolation"]));
+    assert_eq!(finding(Command::new("sh").args(["-c", &command]).output().unwrap()), command);
+}
+
 /// One profile of s3 continues under its grace, while another one has lost its adapters and must move to a spare.
 #[test]
 fn a_server_may_be_replaced_although_a_cut_off_director_forwards_its_frames() {
