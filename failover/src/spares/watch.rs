@@ -72,6 +72,8 @@ pub enum Wait {
     NoAgent,
     Unseen,
     TooMany,
+    /// Its traffic has not been observed for long enough: see [`Signs::observed_since`].
+    Restarted,
     /// This director or another one has signs of life.
     SignsOfLife,
     /// A failed director may have a [grace](crate::grace) for one of its protected profiles.
@@ -94,6 +96,10 @@ impl Wait {
                  off, run `twinrail director confirm-off`"
             }
             Self::TooMany => "too many servers vanished together, which suggests a network or power fault",
+            Self::Restarted => {
+                "the wait of `server-lost-after` has started again, because a director has failed or a profile has just \
+                 become protected"
+            }
             Self::SignsOfLife => {
                 "its agent is silent, but its adapters have traffic or another director reaches it. It counts as \
                  hung when no director has heard the agent for 60 s"
@@ -207,12 +213,14 @@ impl Watch {
         if now < signs.heard.unwrap_or(signs.observed_since?) + lost_after + AGREED_WITHIN {
             return None;
         }
+        let has_restarted = |since: Moment| signs.traffic < Some(since) && now < since + lost_after + AGREED_WITHIN;
         Some(match self.quorum_since(now).filter(|since| now >= *since + lost_after) {
             None => Wait::Quorum,
             _ if self.held.contains_key(server) => Wait::TooMany,
             _ if signs.goodbye => Wait::OrderlyStop,
             _ if signs.refused.is_some_and(|refused| now < refused + lost_after) => Wait::NoAgent,
             since if signs.heard.max(signs.traffic) < since => Wait::Unseen,
+            _ if signs.observed_since.is_some_and(has_restarted) => Wait::Restarted,
             Some(_) => Wait::SignsOfLife,
         })
     }

@@ -137,6 +137,8 @@ fn each_withheld_replacement_has_a_reason() {
     for (signs, quorum, expected) in [
         (Signs { heard: Some(at(25_000)), ..silent }, 0..=30, None),
         (Signs { traffic: Some(now), ..silent }, 0..=30, Some(Wait::SignsOfLife)),
+        (Signs { observed_since: Some(at(25_000)), ..silent }, 0..=30, Some(Wait::Restarted)),
+        (Signs { observed_since: Some(at(25_000)), traffic: Some(now), ..silent }, 0..=30, Some(Wait::SignsOfLife)),
         (Signs { goodbye: true, ..silent }, 0..=30, Some(Wait::OrderlyStop)),
         (Signs { refused: Some(now), ..silent }, 0..=30, Some(Wait::NoAgent)),
         (silent, 10..=30, Some(Wait::Unseen)),
