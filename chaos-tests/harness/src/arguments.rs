@@ -35,7 +35,7 @@ pub struct Arguments<S: Simulator> {
     /// Use only these kinds of fault.
     #[arg(long, value_delimiter = ',', value_parser = Kind::<S>::from_str)]
     only: Vec<Kind<S>>,
-    /// Enable this deliberate bug, and fail unless it is detected.
+    /// Enable this deliberate bug. The run should then fail with a violation.
     #[arg(long, value_parser = S::Bug::from_str)]
     bug: Option<S::Bug>,
     /// Check that each deliberate bug is detected within --seeds seeds.
@@ -85,7 +85,8 @@ impl<S: Simulator> Arguments<S> {
 
     fn search(&self, simulator: &S, options: &Options<S::Bug>) -> Result<bool> {
         let (started, findings, all) = (Instant::now(), AtomicUsize::new(0), Mutex::new(Vec::new()));
-        let last = self.seed.unwrap_or(self.from.saturating_add(self.seeds - 1));
+        let last = self.seed.or(self.from.checked_add(self.seeds - 1));
+        let last = last.with_context(|| format!("--from and --seeds go beyond the last seed, {}", u64::MAX))?;
         in_parallel(options.seed..=last, self.at_a_time.max(1), |seed| {
             let options = Options { seed, ..options.clone() };
             let outcome = self.run_seed(simulator, &options).with_context(|| format!("`{}`", command_for(seed)))?;
@@ -149,10 +150,10 @@ fn tell<S: Simulator>(
     outcome: &Outcome<S::Figures>,
     shorten: bool,
 ) -> Result<()> {
+    let outcome = if shorten { simulator.shrink(options, outcome.clone())? } else { outcome.clone() };
     let Outcome { seed, finding: Some(found), schedule, .. } = outcome else { return Ok(()) };
-    let schedule = if shorten { simulator.shrink(options, outcome.clone())?.schedule } else { schedule.clone() };
     let (at, bug) = (found.at as f64 / 1e6, options.bug.map(|it| format!(" --bug {it}")).unwrap_or_default());
-    let again = format!("{}{bug} --faults '{schedule}'", command_for(*seed));
+    let again = format!("{}{bug} --faults '{schedule}'", command_for(seed));
     println!("seed {seed}: {} violated at {at:.1} ms: {}\n  {again}", found.invariant, found.detail);
     Ok(())
 }

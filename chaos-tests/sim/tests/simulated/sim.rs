@@ -121,10 +121,10 @@ fn the_printed_command_repeats_a_violation() {
     let finding = |output: Output| {
         let text = String::from_utf8(output.stdout).unwrap();
         assert!(!output.status.success() && text.contains("isolation violated"), "{text}");
-        text.lines().nth(1).unwrap().to_owned()
+        Vec::from_iter(text.lines().take(2).map(str::to_owned))
     };
-    let command = finding(sim(&["--from", "1000000000001", "--seeds", "1", "--bug", "no-isolation"]));
-    assert_eq!(finding(Command::new("sh").args(["-c", &command]).output().unwrap()), command);
+    let lines = finding(sim(&["--from", "1000000000001", "--seeds", "1", "--bug", "no-isolation"]));
+    assert_eq!(finding(Command::new("sh").args(["-c", &lines[1]]).output().unwrap()), lines);
 }
 
 /// One profile of s3 continues under its grace, while another one has lost its adapters and must move to a spare.
@@ -149,7 +149,8 @@ fn what_is_wrong_with_the_input_is_said() {
     let schedule = folder.path().join("schedule");
     std::fs::write(&schedule, "# what happened\n3000 kill d1 for 500\n4000 cutt d1 d2 A for 900\n").unwrap();
     let file = schedule.to_str().unwrap();
-    let cases: [(&[&str], &str); 8] = [
+    let cases: [(&[&str], &str); 9] = [
+        (&["--from", "18446744073709551615", "--seeds", "2"], "go beyond the last seed"),
         (&["--seed", "seven"], "invalid value 'seven' for '--seed"),
         (&["--only", "kil"], "there is no fault 'kil'; did you mean 'kill'?"),
         (&["--invariant", "leas"], "there is no invariant 'leas'; did you mean 'lease'?"),
