@@ -179,7 +179,8 @@ impl Machine {
         }
         self.run_watchdog(now);
         for _ in 0..MAX_ACTIONS {
-            let Some(outcome) = self.end_action(now) else { return };
+            // After a freeze, the watchdog is already due when a fence fails.
+            let Some(outcome) = self.end_action(now) else { return self.run_watchdog(now) };
             let host = self.observe(now);
             let Some(agent) = &mut self.agent else { return };
             let action = agent.supervisor.next(outcome, self.wanted, &host, now);
@@ -194,7 +195,8 @@ impl Machine {
     /// try must violate an invariant.
     fn run_watchdog(&mut self, now: Moment) {
         let action = self.agent.as_ref().and_then(|agent| Some(agent.running.as_ref()?.action));
-        if matches!(action, None | Some(Action::Pause)) && self.held.is_some_and(|permit| now >= permit.reset_at()) {
+        let has_tried = matches!(action, None | Some(Action::RemoveAddresses | Action::Pause));
+        if has_tried && self.held.is_some_and(|permit| now >= permit.reset_at()) {
             self.process = Process::None;
         }
     }

@@ -116,6 +116,14 @@ fn a_successor_that_was_behind_announces_its_vnic() {
     said(&["--seed", "730049397164", "--faults", faults]);
 }
 
+/// s1 is frozen for longer than its permit lasts. When it continues, its agent fails to kill the service.
+#[test]
+fn the_watchdog_of_a_frozen_server_fires_as_soon_as_it_continues() {
+    let faults = "4516 power d2 for 3782; 4516 power s2 for 3782; 6234 no-array d1 for 954; \
+                  6868 slow-array 183 for 524; 8354 power s2 for 230; 9115 freeze s1 for 5190";
+    said(&["--seed", "852352168599", "--faults", faults]);
+}
+
 #[test]
 fn the_printed_command_repeats_a_violation() {
     let finding = |output: Output| {
