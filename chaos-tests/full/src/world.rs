@@ -196,10 +196,11 @@ impl World<'_> {
     /// Faults whose time is over end.
     pub fn end_due(&mut self, all: bool) {
         let now = self.now();
-        let disrupted = self.active.iter().any(|it| it.fault.kind.disrupts());
-        let due = |it: &Active| {
-            (all || it.began + it.fault.for_ms * MILLI <= now) && !(disrupted && it.fault.kind == Kind::SetBack)
-        };
+        let is_over = |it: &Active| all || it.began + it.fault.for_ms * MILLI <= now;
+        let set_backs = self.active.iter().filter(|it| it.fault.kind == Kind::SetBack && is_over(it));
+        let set_back = set_backs.map(|it| it.fault.directors()[0]).find(|director| self.may_set_back(*director));
+        let due =
+            |it: &Active| is_over(it) && (it.fault.kind != Kind::SetBack || set_back == Some(it.fault.directors()[0]));
         let (over, active) =
             std::mem::take(&mut self.active).into_iter().partition(|it: &Active| it.step == Step::Plain && due(it));
         self.active = active;
@@ -213,6 +214,25 @@ impl World<'_> {
         if !over.is_empty() || self.active.iter().any(|it| it.fault.kind == Kind::StopAll) {
             self.switch_on_what_may();
         }
+    }
+
+    /// A second rollback waits until another director has everything. No cluster survives the loss of all copies.
+    fn may_set_back(&self, director: u8) -> bool {
+        if self.active.iter().any(|it| it.fault.kind.disrupts()) {
+            return false;
+        }
+        let Some((_, forgotten)) = self.still_forgetful() else { return true };
+        let needed = self.revision(director).max(Some(forgotten));
+        self.machines.keys().any(|&other| other != director && self.revision(other) >= needed)
+    }
+
+    fn still_forgetful(&self) -> Option<(u8, u64)> {
+        self.forgetful.filter(|&(director, forgotten)| self.revision(director) < Some(forgotten))
+    }
+
+    /// `None`: the director is not running.
+    fn revision(&self, director: u8) -> Option<u64> {
+        Some(self.machines.get(&director)?.state()?.0)
     }
 
     /// How many users say when they have ended.
@@ -229,12 +249,7 @@ impl World<'_> {
     /// Whether a fault may begin now: a second replacement would leave too few, and so would a loss while somebody has forgotten what
     /// only another one has.
     pub fn allows(&mut self, fault: &Fault) -> bool {
-        let reached = |(director, revision): &(u8, u64)| {
-            self.machines[director].state().is_some_and(|(reached, _)| reached >= *revision)
-        };
-        if self.forgetful.as_ref().is_some_and(reached) {
-            self.forgetful = None;
-        }
+        self.forgetful = self.still_forgetful();
         let forgets = self.forgetful.is_some() && (fault.kind.disrupts() || fault.kind == Kind::SetBack);
         let replaces = |kind: Kind| matches!(kind, Kind::Replace | Kind::Reinstall);
         let replacing = replaces(fault.kind) && self.active.iter().any(|it| replaces(it.fault.kind));

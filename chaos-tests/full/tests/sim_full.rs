@@ -21,7 +21,7 @@ const AT_A_TIME: u64 = 2;
 /// A little of what can happen, and soon over.
 const SHORT: &str = "500 kill d1 for 600; 1500 cut d2 d3 for 400; 2200 power-all for 300";
 /// What was found once must not be found again: seed, faults, what it was.
-const FOUND: [(u64, &str, &str); 4] = [
+const FOUND: [(u64, &str, &str); 5] = [
     (
         9,
         "1000 replace d2 for 953; 1050 drain d2 for 3000",
@@ -41,6 +41,11 @@ const FOUND: [(u64, &str, &str); 4] = [
         94,
         "3786 cut-off d2 for 5497; 5313 transfer for 963; 6062 reinstall d2 for 5653",
         "a director that had lost its store took the leader's refusal for a sign of an old release, and rejected a retry",
+    ),
+    (
+        852352159773,
+        "1765 set-back d2 for 3345; 3184 set-back d1 for 3122; 3834 disk-full d3 for 3862",
+        "the world rolled back both directors that had the newest changes, at the same moment",
     ),
 ];
 /// The seeds in which a deliberate bug must show. Any change to the director can change what a seed does.
