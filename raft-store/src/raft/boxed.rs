@@ -8,8 +8,8 @@ use openraft::errors::{RPCError, ReplicationClosed, StreamingError};
 use openraft::network::v2::RaftNetworkV2;
 use openraft::network::{Backoff, RPCOption, RaftNetworkFactory};
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, TransferLeaderRequest, TransferLeaderResponse,
-    VoteRequest, VoteResponse,
+    AppendEntriesRequest, AppendResult, SnapshotResponse, TransferLeaderRequest, TransferLeaderResponse, VoteRequest,
+    VoteResponse,
 };
 
 use super::{Peer, Snapshot, TypeConfig as C, Vote};
@@ -27,11 +27,7 @@ trait DynNetwork: Send + Sync {
 }
 
 trait DynConnection: Send + Sync {
-    fn append(
-        &mut self,
-        rpc: AppendEntriesRequest<C>,
-        option: RPCOption,
-    ) -> BoxFuture<'_, Answer<AppendEntriesResponse<C>>>;
+    fn append(&mut self, rpc: AppendEntriesRequest<C>, option: RPCOption) -> BoxFuture<'_, Answer<AppendResult<C>>>;
     fn ask_vote(&mut self, rpc: VoteRequest<C>, option: RPCOption) -> BoxFuture<'_, Answer<VoteResponse<C>>>;
     fn ask_pre_vote(&mut self, rpc: VoteRequest<C>, option: RPCOption) -> BoxFuture<'_, Answer<VoteResponse<C>>>;
     fn transfer(
@@ -62,11 +58,7 @@ impl<N: RaftNetworkFactory<C, Network: RaftNetworkV2<C, SnapshotData = Vec<u8>>>
 }
 
 impl<N: RaftNetworkV2<C, SnapshotData = Vec<u8>>> DynConnection for N {
-    fn append(
-        &mut self,
-        rpc: AppendEntriesRequest<C>,
-        option: RPCOption,
-    ) -> BoxFuture<'_, Answer<AppendEntriesResponse<C>>> {
+    fn append(&mut self, rpc: AppendEntriesRequest<C>, option: RPCOption) -> BoxFuture<'_, Answer<AppendResult<C>>> {
         Box::pin(self.append_entries(rpc, option))
     }
 
@@ -113,11 +105,7 @@ impl RaftNetworkFactory<C> for Network {
 impl RaftNetworkV2<C> for Connection {
     type SnapshotData = Vec<u8>;
 
-    async fn append_entries(
-        &mut self,
-        rpc: AppendEntriesRequest<C>,
-        option: RPCOption,
-    ) -> Answer<AppendEntriesResponse<C>> {
+    async fn append_entries(&mut self, rpc: AppendEntriesRequest<C>, option: RPCOption) -> Answer<AppendResult<C>> {
         self.0.append(rpc, option).await
     }
 

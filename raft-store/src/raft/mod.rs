@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use futures::future::BoxFuture;
 use openraft::Config;
+use openraft::errors::RaftError;
 use openraft::network::RaftNetworkFactory;
 use openraft::network::v2::RaftNetworkV2;
 
@@ -41,13 +42,15 @@ fn start_boxed(
 ) -> BoxFuture<'static, Result<Raft, StartError>> {
     Box::pin(async move {
         let config = Arc::new(safe(config).validate()?);
-        Raft::new(id, config, network, log, machine).await.map_err(StartError::Fatal)
+        Raft::new(id, config, network, log, machine).await.map_err(|error| match error {
+            RaftError::APIError(error) => StartError::Config(error),
+            RaftError::Fatal(error) => StartError::Fatal(error),
+        })
     })
 }
 
-/// * *A restarted leader must be elected anew.* openraft lets it lead on in its old term by default. But a leader commits
-///   what both others have on disk while its own disk is still busy: after a power cut its log may end before what it
-///   acknowledged, and leading on it would write other entries with the same log ids.
+/// * *A restarted leader starts as a follower.* By default it would start an election at once, before its director has
+///   checked that its store is not an old copy.
 /// * *Pre-vote*: a director that was cut off does not depose the leader when it comes back.
 /// * *A follower's log may go back*: its machine was set back to an older copy. It gets what it lacks again. That it elects nobody before is
 ///   the affair of those who carry the votes.

@@ -6,8 +6,8 @@ use openraft::errors::{RPCError, ReplicationClosed, StreamingError, Timeout, Unr
 use openraft::network::v2::RaftNetworkV2;
 use openraft::network::{Backoff, RPCOption, RPCTypes, RaftNetworkFactory};
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, TransferLeaderRequest, TransferLeaderResponse,
-    VoteRequest, VoteResponse,
+    AppendEntriesRequest, AppendResult, SnapshotResponse, TransferLeaderRequest, TransferLeaderResponse, VoteRequest,
+    VoteResponse,
 };
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -28,6 +28,7 @@ use super::high_water::{APPLIED_KEY, HOLDS_KEY, HighWater};
 use super::history::{has_parted, newest_change};
 use super::hopeless::Hopeless;
 use super::service::{MAX_MESSAGE, SNAPSHOT_PIECE, SnapshotHeader, position};
+use super::wire::{AppendAnswer, VoteMessage};
 use crate::raft::members::Members;
 
 /// The shortest time that an append may take: the disk of a follower stalls for up to 50 ms now and then, and an append
@@ -215,8 +216,7 @@ impl Connection {
 
 /// The newest committed entry that a log has when it has taken this append. Later ones may still be taken back.
 fn committed_by(rpc: &AppendEntriesRequest<TypeConfig>) -> u64 {
-    let last = rpc.entries.last().map(|it| it.log_id).or(rpc.prev_log_id);
-    last.min(rpc.leader_commit).map_or(0, |it| it.index)
+    rpc.last_log_id().min(rpc.leader_commit).map_or(0, |it| it.index)
 }
 
 fn unreachable(error: &(impl std::error::Error + 'static)) -> RPCError<TypeConfig> {
@@ -234,21 +234,21 @@ impl RaftNetworkV2<TypeConfig> for Connection {
         &mut self,
         rpc: AppendEntriesRequest<TypeConfig>,
         option: RPCOption,
-    ) -> Result<AppendEntriesResponse<TypeConfig>, RPCError<TypeConfig>> {
+    ) -> Result<AppendResult<TypeConfig>, RPCError<TypeConfig>> {
         self.check_history().await?;
         let timeout = option.soft_ttl().max(APPEND_TIMEOUT);
         let answer = self.unary(RPCTypes::AppendEntries, timeout, &rpc, |mut client, request| async move {
             client.append_entries(request).await
         });
-        let answer = answer.await;
+        let answer: Result<AppendAnswer, _> = answer.await;
         match &answer {
-            Ok(AppendEntriesResponse::Success) => self.seen = self.seen.max(committed_by(&rpc)),
+            Ok(AppendAnswer::Success) => self.seen = self.seen.max(committed_by(&rpc)),
             // It has come back with another store, or it may.
-            Ok(AppendEntriesResponse::Conflict) if self.seen > 0 => self.same_history = false,
+            Ok(AppendAnswer::Conflict) if self.seen > 0 => self.same_history = false,
             Err(_) => self.same_history = false,
             Ok(_) => {}
         }
-        answer
+        answer?.result(&rpc).ok_or_else(|| Unreachable::from_string("the peer reported an impossible conflict").into())
     }
 
     async fn vote(
@@ -257,7 +257,8 @@ impl RaftNetworkV2<TypeConfig> for Connection {
         option: RPCOption,
     ) -> Result<VoteResponse<TypeConfig>, RPCError<TypeConfig>> {
         self.may_stand(&rpc)?;
-        let asked = self.unary(RPCTypes::Vote, option.soft_ttl(), &rpc, |mut client, request| async move {
+        let message = VoteMessage::new(&rpc);
+        let asked = self.unary(RPCTypes::Vote, option.soft_ttl(), &message, |mut client, request| async move {
             client.vote(request).await
         });
         let answer = asked.await?;
@@ -271,7 +272,7 @@ impl RaftNetworkV2<TypeConfig> for Connection {
         option: RPCOption,
     ) -> Result<VoteResponse<TypeConfig>, RPCError<TypeConfig>> {
         self.may_stand(&rpc)?;
-        self.unary(RPCTypes::Vote, option.soft_ttl(), &rpc, |mut client, request| async move {
+        self.unary(RPCTypes::Vote, option.soft_ttl(), &VoteMessage::new(&rpc), |mut client, request| async move {
             client.pre_vote(request).await
         })
         .await

@@ -77,7 +77,7 @@ impl Core {
         };
         let next = raft::Vote::new(vote.leader_id.term + 1, successor);
         tracing::info!(term = next.leader_id.term, "the successor did not take over; resuming leadership");
-        let request = VoteRequest { leadership_transfer: true, ..VoteRequest::new(next, last) };
+        let request = VoteRequest { leadership_transfer_from: Some(vote), ..VoteRequest::new(next, last) };
         if !self.raft.vote(request).await.is_ok_and(|it| it.vote_granted) {
             return;
         }

@@ -179,6 +179,8 @@ impl Core {
 
     async fn set_voters(&self, voters: BTreeSet<u64>) -> Result<Result<(), CallError>, NotLeader> {
         tracing::info!(?voters, "revoking a director's vote before removing it");
+        // A new leader may change the membership only after it has committed an entry of its own.
+        self.applied(self.read_index().await?).await;
         match self.raft.change_membership(voters, false).await {
             Ok(_) => Ok(Ok(())),
             Err(RaftError::APIError(ClientWriteError::ForwardToLeader(_))) => Err(NotLeader),

@@ -19,6 +19,7 @@ pub mod peers_task;
 pub(super) mod service;
 mod settled;
 mod setup;
+mod wire;
 
 pub use callers::Callers;
 pub(crate) use client::{Network, foreign_store};

@@ -1,7 +1,7 @@
 use std::sync::atomic::Ordering;
 
 use openraft::async_runtime::WatchReceiver;
-use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse, VoteRequest};
+use openraft::raft::{AppendEntriesRequest, VoteRequest};
 use serde::{Deserialize, Serialize};
 use tokio_stream::{Stream, StreamExt};
 use tonic::metadata::{Ascii, MetadataValue};
@@ -20,6 +20,7 @@ use super::branch::{self, read_branches, write_branches};
 use super::codec::{decode, encode};
 use super::high_water::{APPLIED_KEY, HOLDS_KEY, Position};
 use super::history::{self, parted_logs};
+use super::wire::{AppendAnswer, VoteMessage};
 use crate::core::{Handles, SharedCore};
 
 /// The largest message of the internal services: an append of the most entries that openraft batches.
@@ -89,7 +90,11 @@ impl RaftEndpoint {
     }
 
     /// The request of a candidate that openraft may vote for.
-    fn electable(&self, what: &'static str, request: &Request<Payload>) -> Result<VoteRequest<TypeConfig>, Status> {
+    async fn electable(
+        &self,
+        what: &'static str,
+        request: &Request<Payload>,
+    ) -> Result<VoteRequest<TypeConfig>, Status> {
         let peers = &self.core.peers;
         if !peers.history.looked_around.load(Ordering::Relaxed) {
             return Err(Status::unavailable(
@@ -99,7 +104,8 @@ impl RaftEndpoint {
         self.check_branch(request)?;
         let candidate_has = index_in(request, APPLIED_KEY).max(index_in(request, HOLDS_KEY));
         peers.high_water.check(self.core.newest_entry(), candidate_has)?;
-        let rpc: VoteRequest<TypeConfig> = decode(what, request.get_ref())?;
+        let message: VoteMessage = decode(what, request.get_ref())?;
+        let rpc = message.request(self.core.raft.with_raft_state(|state| *state.vote_ref()).await.map_err(failed)?);
         peers.high_water.check_candidate(position(rpc.last_log_id), clock::now())?;
         Ok(rpc)
     }
@@ -150,21 +156,21 @@ impl RaftService for RaftEndpoint {
         self.check_branch(&request)?;
         let rpc: AppendEntriesRequest<TypeConfig> = decode("an append", request.get_ref())?;
         self.core.peers.history.check_leader(&self.core.raft, &rpc).await?;
-        let answer = self.core.raft.append_entries(rpc).await.map_err(failed)?;
-        if !matches!(answer, AppendEntriesResponse::HigherVote(_)) {
+        let answer = AppendAnswer::new(self.core.raft.append_entries(rpc).await.map_err(failed)?);
+        if !matches!(answer, AppendAnswer::HigherVote(_)) {
             self.core.peers.settled.note(clock::now());
         }
         self.answer("an append's answer", &answer)
     }
 
     async fn vote(&self, request: Request<Payload>) -> Result<Response<Payload>, Status> {
-        let rpc = self.electable("a vote request", &request)?;
+        let rpc = self.electable("a vote request", &request).await?;
         let answer = self.core.raft.vote(rpc).await.map_err(failed)?;
         self.answer("a vote", &answer)
     }
 
     async fn pre_vote(&self, request: Request<Payload>) -> Result<Response<Payload>, Status> {
-        let rpc = self.electable("a pre-vote request", &request)?;
+        let rpc = self.electable("a pre-vote request", &request).await?;
         let answer = self.core.raft.pre_vote(rpc).await.map_err(failed)?;
         self.answer("a pre-vote", &answer)
     }

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use openraft::errors::{RPCError, ReplicationClosed, StreamingError, Unreachable};
 use openraft::network::{RPCOption, RaftNetworkFactory, RaftNetworkV2};
-use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, VoteRequest, VoteResponse};
+use openraft::raft::{AppendEntriesRequest, AppendResult, SnapshotResponse, VoteRequest, VoteResponse};
 use parking_lot::Mutex;
 use twinrail_raft_store::raft::{Peer, Raft, Snapshot, TypeConfig, Vote};
 
@@ -90,7 +90,7 @@ impl RaftNetworkV2<TypeConfig> for Wire {
         &mut self,
         request: AppendEntriesRequest<TypeConfig>,
         _: RPCOption,
-    ) -> Result<AppendEntriesResponse<TypeConfig>, RPCError<TypeConfig>> {
+    ) -> Result<AppendResult<TypeConfig>, RPCError<TypeConfig>> {
         Ok(self.call(|peer| async move { peer.append_entries(request).await }).await?)
     }
 
