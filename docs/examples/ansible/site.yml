@@ -56,10 +56,24 @@
       when: not configuration.stat.exists
 
     - name: Join
-      ansible.builtin.command:
-        cmd: twinrail {{ role }} join --rail-a {{ rail_a }} --rail-b {{ rail_b }}
-        stdin: "{{ token.stdout }}"
       when: not configuration.stat.exists
+      block:
+        # Ansible would log a token that is passed on standard input.
+        - name: Copy the token
+          ansible.builtin.copy:
+            content: "{{ token.stdout }}\n"
+            dest: /run/twinrail.token
+            mode: "0600"
+          no_log: true
+
+        - name: Redeem the token
+          ansible.builtin.command: >-
+            twinrail {{ role }} join --token-file /run/twinrail.token --rail-a {{ rail_a }} --rail-b {{ rail_b }}
+      always:
+        - name: Remove the token
+          ansible.builtin.file:
+            path: /run/twinrail.token
+            state: absent
 
 - name: Prepare the servers for the application
   hosts: servers

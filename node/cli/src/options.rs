@@ -62,6 +62,10 @@ impl Options {
         self.dry_run
     }
 
+    pub fn names_endpoint(&self) -> bool {
+        !self.endpoint.is_empty()
+    }
+
     pub fn if_needed(&self) -> bool {
         self.if_needed
     }

@@ -134,6 +134,31 @@ pub enum ServerVerb {
     HoldDisks,
 }
 
+impl Command {
+    /// Every command accepts the client options. Returns an error if this one would act against one that was given.
+    pub fn ignored_option(&self, options: &cli::Options) -> Option<&'static str> {
+        use cli::ClusterCommand::{Backup, Recover, Restore};
+        let is_daemon = matches!(
+            self,
+            Self::Director(DirectorArguments { command: None, .. })
+                | Self::Server(ServerArguments { command: None, .. })
+        );
+        let is_local = match self {
+            Self::Director(DirectorArguments { command: Some(verb), .. }) => {
+                matches!(verb, DirectorVerb::Init(_) | DirectorVerb::Join(_) | DirectorVerb::CreateCa { .. })
+            }
+            Self::Server(ServerArguments { command: Some(verb), .. }) => !matches!(verb, ServerVerb::Client(_)),
+            Self::Client(cli::Client::Cluster(Backup { .. } | Recover { .. } | Restore { .. })) => true,
+            _ => is_daemon,
+        };
+        if is_daemon && options.dry_run() {
+            return Some("a director or an agent has no --dry-run; use `twinrail check-config FILE`");
+        }
+        (is_local && options.names_endpoint())
+            .then_some("this command acts on the local machine, so it takes no --endpoint; run it on that machine")
+    }
+}
+
 pub fn program() -> clap::Command {
     cli::with_examples(cli::with_negations(Arguments::command()))
 }
@@ -151,6 +176,22 @@ mod tests {
         let mut root = program();
         root.build();
         check_help(&mut root, "twinrail");
+    }
+
+    #[test]
+    fn a_local_command_refuses_the_options_that_it_would_ignore() {
+        for (line, is_refused) in [
+            ("--dry-run director --config d1.toml", true),
+            ("cluster restore backup --config d1.toml --endpoint https://d2", true),
+            ("server leave --endpoint https://d2", true),
+            ("server status --endpoint https://d2", true),
+            ("cluster backup backup --config d1.toml --dry-run", false),
+            ("server list --endpoint https://d2", false),
+        ] {
+            let words = std::iter::once("twinrail").chain(line.split(' '));
+            let Arguments { options, command } = Arguments::try_parse_from(words).unwrap();
+            assert_eq!(command.ignored_option(&options).is_some(), is_refused, "{line}");
+        }
     }
 
     fn check_help(command: &mut clap::Command, path: &str) {

@@ -39,6 +39,9 @@ pub fn run(version: &'static str) -> ExitCode {
     cli::complete_if_requested(program);
     let parsed = program().try_get_matches().and_then(|matches| Arguments::from_arg_matches(&matches));
     let Arguments { options, command } = parsed.unwrap_or_else(|error| with_reason(error).exit());
+    if let Some(problem) = command.ignored_option(&options) {
+        return exit_code(Err(anyhow::anyhow!(problem)));
+    }
     match command {
         Command::Director(DirectorArguments { config: Some(config), .. }) => exit_code(run_director(&config)),
         Command::Server(ServerArguments { config: Some(config), .. }) => exit_code(run_server(&config, agent::run)),

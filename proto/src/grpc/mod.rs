@@ -20,5 +20,6 @@ pub mod behavior;
 pub mod convert;
 pub mod json;
 pub mod openapi;
+mod request;
 pub mod transcode;
 pub mod update;

@@ -7,6 +7,7 @@ use prost_reflect::{DescriptorPool, DynamicMessage, MessageDescriptor, MethodDes
 use serde_json::Value;
 
 use super::json::{POOL, sort_maps};
+use super::request;
 
 static ERROR_DETAILS: LazyLock<DescriptorPool> = LazyLock::new(|| {
     // The global pool has the well-known types.
@@ -29,12 +30,10 @@ impl Method {
         self.0.is_server_streaming()
     }
 
-    /// An unknown field is an error, so that a mistyped `validateOnly` cannot make a change.
-    pub fn read_request(&self, json: &[u8]) -> Result<Vec<u8>, serde_json::Error> {
-        let json = json.strip_prefix("\u{feff}".as_bytes()).unwrap_or(json);
-        let mut input = serde_json::Deserializer::from_slice(json);
-        let message = DynamicMessage::deserialize(self.0.input(), &mut input)?;
-        input.end().map(|()| message.encode_to_vec())
+    /// `query` is the part of the URL after `?`. An unknown field is an error, so that a mistyped `validateOnly`
+    /// cannot make a change.
+    pub fn read_request(&self, json: &[u8], query: &str) -> Result<Vec<u8>, serde_json::Error> {
+        Ok(request::read(&self.0.input(), json, query)?.encode_to_vec())
     }
 
     pub fn write_response(&self, message: &[u8]) -> Result<Value, String> {

@@ -74,7 +74,7 @@ pub fn no_spare(profile: &str, problem: String) -> Status {
 }
 
 pub fn invalid_json(error: serde_json::Error) -> Status {
-    status(Code::InvalidArgument, format!("the request's JSON is invalid: {error}"), info("INVALID_VALUE", None))
+    status(Code::InvalidArgument, format!("the request is invalid: {error}"), info("INVALID_VALUE", None))
 }
 
 pub fn unauthenticated(problem: String) -> Status {

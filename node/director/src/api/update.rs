@@ -12,12 +12,12 @@ use tokio::sync::{Mutex as AsyncMutex, OwnedMutexGuard};
 use tokio::time::timeout_at;
 use tonic::{Code, Status};
 use twinrail_proto::domain::Revision;
-use twinrail_proto::grpc::convert::Problems;
+use twinrail_proto::grpc::convert::{FieldError, Problems};
 use twinrail_proto::grpc::update::Scope;
 use twinrail_raft_store::state::{Operation, State};
 
-use super::Api;
 use super::call::ChangeHead;
+use super::{Api, status};
 use crate::digest;
 
 /// A director that is further behind asks the leader instead.
@@ -69,6 +69,14 @@ impl<M: Message + Name + Default + Clone> Update<M> {
     /// The message and its etag, if the description is all that it takes from the resource as it is.
     pub fn without_description(&self) -> Option<(M, Option<Revision>)> {
         (self.kept.as_deref()? == ["description"]).then(|| (self.sent.clone(), self.if_match))
+    }
+
+    fn applied_to(&self, present: &M) -> Result<M, Status> {
+        if let Some(field) = self.scope.changed_immutable(present, &self.sent) {
+            let problem = "cannot be changed: it is immutable".to_owned();
+            return Err(status::of_fields(vec![FieldError { field, problem }]));
+        }
+        Ok(self.scope.merge(present, &self.sent))
     }
 
     /// A client that repeats an applied change has no fields left to name.
@@ -132,9 +140,7 @@ impl Api {
             && self.cluster.follows_up_to(Revision(self.last_change.load(Relaxed)), APPLIED_WITHIN).await
         {
             let base = present(&self.cluster.local_state());
-            if let Ok(operation) =
-                base.and_then(|(it, modified)| read(update.scope.merge(&it, &update.sent), Some(modified)))
-            {
+            if let Ok(operation) = base.and_then(|(it, modified)| read(update.applied_to(&it)?, Some(modified))) {
                 return Ok((head.clone(), operation));
             }
         }
@@ -146,7 +152,7 @@ impl Api {
             }
             present(&state)?
         };
-        let operation = read(update.scope.merge(&present, &update.sent), update.if_match.or(Some(modified)))?;
+        let operation = read(update.applied_to(&present)?, update.if_match.or(Some(modified)))?;
         Ok((head.clone(), operation))
     }
 }

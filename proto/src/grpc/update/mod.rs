@@ -18,6 +18,7 @@
 #[cfg(test)]
 mod older_clients;
 mod releases;
+mod sent;
 #[cfg(test)]
 mod tests;
 
@@ -32,10 +33,12 @@ use super::behavior::{FieldBehavior, behaviors};
 use super::convert::{Path, Problems};
 use super::json::{POOL, dynamic};
 use releases::Release;
+pub use sent::sent_paths;
 
 const PACKAGE: &str = "twinrail.v1";
 /// As a mask, the whole resource. In a path, each entry of a map (AIP-161).
 const WHOLE: &str = "*";
+const IMMUTABLE: &str = "it is immutable";
 /// Where requests have their mask.
 const MASK: Path<'static> = Path::Root("update_mask");
 
@@ -188,7 +191,9 @@ impl Fields {
             };
             let field = within.get_field_by_name(part);
             let field = field.ok_or_else(|| format!("{path:?}: a {} has no field {part:?}", within.name()))?;
-            if let Some(why) = self.fixed.get(field.full_name()) {
+            // The update checks that an immutable field of the resource keeps its value.
+            let is_checked_later = |why: &&&str| **why == IMMUTABLE && fields.is_empty();
+            if let Some(why) = self.fixed.get(field.full_name()).filter(|why| !is_checked_later(why)) {
                 return Err(format!("{path:?} cannot be changed: {why}"));
             }
             message = inner(&field);
@@ -319,7 +324,7 @@ fn why_fixed(field: &FieldDescriptor) -> Option<&'static str> {
     match field.name() {
         "name" if field.parent_message().get_field_by_name("etag").is_some() => Some("it identifies the resource"),
         _ if behaviors.contains(&FieldBehavior::OutputOnly) => Some("it is output only"),
-        _ if behaviors.contains(&FieldBehavior::Immutable) => Some("it is immutable"),
+        _ if behaviors.contains(&FieldBehavior::Immutable) => Some(IMMUTABLE),
         _ => None,
     }
 }

@@ -94,7 +94,7 @@ fn of_several_ways_one_is_taken() {
 
 #[test]
 fn a_path_that_cannot_be_changed_is_named_with_why() {
-    let refused = read::<v1::Director>(&["colour", "id", "etag", "role.x", "name", "api_address"]).unwrap_err();
+    let refused = read::<v1::Director>(&["colour", "etag", "role.x", "name", "api_address"]).unwrap_err();
     let lan = read::<v1::Lan>(&["uplinks.port", "*"]).unwrap_err();
     insta::assert_snapshot!([refused, lan, read::<v1::Lan>(&["uplinks.port", ""]).unwrap_err()].concat().join("\n"));
 }

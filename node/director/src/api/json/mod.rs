@@ -25,7 +25,8 @@ use tonic::{Code, Status};
 use twinrail_proto::grpc::openapi;
 use twinrail_proto::grpc::transcode::Method;
 
-use response::{JSON, Refusal};
+use response::JSON;
+pub use response::Refusal;
 
 /// The limit of a gRPC request.
 const MAX_BODY: usize = 4 << 20;
@@ -35,6 +36,18 @@ const FRAME_HEADER: usize = 5;
 /// The header `grpc-timeout` has at most eight digits.
 const MAX_TIMEOUT_MS: u64 = 99_999_999;
 const GRPC: &str = "application/grpc";
+/// Headers with which other APIs make a request conditional, repeatable or a preview, and what to send instead.
+const UNSUPPORTED_HEADERS: [(&str, &str); 9] = [
+    ("if-match", "the field `etag`"),
+    ("if-none-match", "the field `etag`"),
+    ("if-unmodified-since", "the field `etag`"),
+    ("idempotency-key", "the field `requestId`"),
+    ("dry-run", "the field `validateOnly`"),
+    ("x-dry-run", "the field `validateOnly`"),
+    ("validate-only", "the field `validateOnly`"),
+    ("x-validate-only", "the field `validateOnly`"),
+    ("x-http-method-override", "the method's own path"),
+];
 
 /// Marks the response to a request whose whole body was read.
 #[derive(Clone)]
@@ -49,7 +62,12 @@ pub async fn openapi() -> Response {
 pub async fn accept(request: Request, next: Next) -> Response {
     let is_http_2 = request.version() == Version::HTTP_2;
     if is_http_2 && media_type(request.headers()).starts_with(GRPC) {
-        return next.run(request).await;
+        let has_query = request.uri().query().is_some();
+        return match check_headers(request.headers()) {
+            Ok(()) if has_query => Status::invalid_argument("a gRPC call takes no query parameters").into_http(),
+            Ok(()) => next.run(request).await,
+            Err(status) => status.into_http(),
+        };
     }
     let has_body = !request.body().is_end_stream();
     let mut response = accept_json(request, next).await;
@@ -110,12 +128,24 @@ fn method_of(request: &Request) -> Result<Method, Refusal> {
     if method.is_streaming() {
         return Err(Status::unimplemented("this method returns a stream, so it needs gRPC").into());
     }
+    check_headers(headers)?;
     Ok(method)
+}
+
+/// To ignore one of these would make a change that the client has tried to prevent.
+fn check_headers(headers: &HeaderMap) -> Result<(), Status> {
+    match UNSUPPORTED_HEADERS.iter().find(|(name, _)| headers.contains_key(*name)) {
+        Some((name, instead)) => {
+            Err(Status::invalid_argument(format!("the header {name} is not supported; use {instead}")))
+        }
+        None => Ok(()),
+    }
 }
 
 async fn call(method: &Method, mut head: Parts, body: &[u8], next: Next) -> Result<Response, Refusal> {
     convert_headers(&mut head.headers)?;
-    let message = method.read_request(body).map_err(super::status::invalid_json)?;
+    let message =
+        method.read_request(body, head.uri.query().unwrap_or_default()).map_err(super::status::invalid_json)?;
     let frame = [&[0][..], &(message.len() as u32).to_be_bytes(), &message].concat();
 
     let (head, body) = next.run(Request::from_parts(head, frame.into())).await.into_parts();

@@ -4,8 +4,8 @@ use axum::body::Body;
 use axum::response::{IntoResponse, Response};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD_NO_PAD;
-use http::StatusCode;
-use http::header::CONTENT_TYPE;
+use http::header::{CONTENT_TYPE, WWW_AUTHENTICATE};
+use http::{HeaderValue, StatusCode};
 use prost::Message;
 use serde_json::{Value, json};
 use tonic::{Code, Status};
@@ -37,7 +37,12 @@ impl Refusal {
             "reason": status.get_details_error_info().map(|info| info.reason).unwrap_or_default(),
             "details": details.iter().map(detail).collect::<Value>(),
         });
-        json(http_status, format!("{body}\n"))
+        let mut response = json(http_status, format!("{body}\n"));
+        // RFC 9110, 15.5.2.
+        if http_status == StatusCode::UNAUTHORIZED {
+            response.headers_mut().insert(WWW_AUTHENTICATE, HeaderValue::from_static(r#"Bearer realm="twinrail""#));
+        }
+        response
     }
 }
 

@@ -1,7 +1,7 @@
 use axum::Router;
 use axum::middleware::from_fn;
 use futures::stream;
-use http::header::AUTHORIZATION;
+use http::header::{AUTHORIZATION, WWW_AUTHENTICATE};
 use http::request::Builder;
 use tower::ServiceExt;
 
@@ -45,6 +45,9 @@ async fn each_request_gets_its_status_and_a_cause() {
         (list(), endless, 413, "4 MiB"),
         (list(), silent, 408, "10 s"),
         (list().header("connect-timeout-ms", "5s"), "{}".into(), 400, "Connect-Timeout-Ms"),
+        (post("LanService/ListLans?pageSize=1"), "{}".into(), 200, r#""lans":[]"#),
+        (post("LanService/DeleteLan?dryRun=true"), "{}".into(), 400, "dryRun"),
+        (post("LanService/DeleteLan").header("If-Match", "7"), "{}".into(), 400, "`etag`"),
         (list().header(ORIGIN, "null"), "{}".into(), 403, "browsers"),
         (list().header(CONTENT_ENCODING, "gzip"), "{}".into(), 415, "uncompressed"),
         (list().method("GET"), "".into(), 405, "POST"),
@@ -79,5 +82,6 @@ async fn a_response_says_that_the_connection_closes_if_the_body_was_not_read() {
         let response = router.layer(from_fn(accept)).oneshot(request.body(body).unwrap()).await.unwrap();
         let says_close = response.headers().get(CONNECTION).is_some_and(|value| value == "close");
         assert_eq!((response.status().as_u16(), says_close), (expected_status, closes));
+        assert_eq!(response.headers().contains_key(WWW_AUTHENTICATE), expected_status == 401);
     }
 }
