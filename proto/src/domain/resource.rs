@@ -89,6 +89,13 @@ pub struct Template {
     pub description: Description,
 }
 
+impl Template {
+    /// Whether its new profiles take `on_failure` from it. An updating one without restarts leaves that to each profile.
+    pub fn sets_on_failure(&self) -> bool {
+        self.mode == TemplateMode::Initial || self.application.recovery.restart_limit().is_some()
+    }
+}
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum ResourceKind {

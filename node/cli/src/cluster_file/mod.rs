@@ -23,6 +23,7 @@ mod dependencies;
 mod entries;
 mod export;
 mod format;
+mod on_failure;
 mod placement;
 mod plan;
 mod present;

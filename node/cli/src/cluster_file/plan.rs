@@ -30,6 +30,7 @@ pub fn plan(
     described: &ClusterFile,
     secrets: &BTreeMap<Name, Secrets>,
 ) -> Result<Vec<Step>, Vec<String>> {
+    let file = &super::on_failure::complete(file, described);
     let mut pools = file.pool.clone();
     keep(&mut pools, &described.pool);
     let mut planner = Planner { present, described, pools, steps: Vec::new(), problems: Vec::new() };

@@ -94,7 +94,11 @@ fn without_inherited(
     template: v1::Template,
     options: &ApplicationOptions,
 ) -> Result<(v1::Profile, bool), Failure> {
-    let mut profile = options.apply_to(profile.with_application(template.application_fields()))?;
+    let mut inherited = profile.with_application(template.application_fields());
+    if template.mode() == v1::TemplateMode::Updating && template.on_failure() == v1::OnFailure::Nothing {
+        inherited.set_on_failure(v1::OnFailure::Unspecified);
+    }
+    let mut profile = options.apply_to(inherited)?;
     if template.mode() == v1::TemplateMode::Updating {
         let is_complete = template.mounts.keys().all(|it| profile.mounts.contains_key(it))
             && template.spare_labels.keys().all(|it| profile.spare_labels.contains_key(it))

@@ -12,7 +12,9 @@ use crate::text::time;
 #[derive(Args, Clone, Debug)]
 pub struct RecoveryOptions {
     /// What happens when the service exits, fails its check or does not start [default for a new profile or template:
-    /// nothing]
+    /// restart]
+    ///
+    /// An updating template has no default. Without `restart` or `move`, it leaves the choice to each profile.
     #[arg(long, value_enum, value_name = "ACTION")]
     on_failure: Option<OnFailure>,
     /// Maximum number of automatic restarts on one server: 1 to 100, or 0 for the default of 3.
@@ -40,8 +42,8 @@ pub struct RecoveryOptions {
     no_maintenance: bool,
     /// Time for which the traffic continues without a quorum, such as 7d, or 0 to stop it with the lease.
     ///
-    /// By default the cluster's value applies, or 0 with --on-server-loss spare. While a director is unreachable, a grace
-    /// delays a move from a silent server, including the takeover by a spare.
+    /// By default the cluster's value applies, or 0 with --on-server-loss spare and three or more directors. While a
+    /// director is unreachable, a grace delays a move from a silent server, including the takeover by a spare.
     #[arg(long, value_name = "TIME")]
     quorum_grace: Option<QuorumGrace>,
     /// Return to the default of --quorum-grace.
@@ -173,10 +175,12 @@ pub fn setting_facts(fields: &ApplicationFields) -> Vec<(&'static str, String)> 
         v1::OnFailure::Move => "restart, then move",
     };
     let mut facts = Vec::new();
-    if restarts(on_failure) || !fields.service.is_empty() {
+    // A restart is the default, and means nothing without a service.
+    let is_relevant = on_failure == v1::OnFailure::Move || !fields.service.is_empty();
+    if is_relevant {
         facts.push(("on failure", action.to_owned()));
     }
-    if restarts(on_failure) || fields.max_restarts > 0 {
+    if is_relevant && restarts(on_failure) || fields.max_restarts > 0 {
         facts.push(("max restarts", restart_limit(fields.max_restarts).to_string()));
     }
     if !fields.apart.is_empty() {

@@ -1,12 +1,13 @@
-//! An adapter that names no LAN, SAN or pool gets the only one that the cluster has.
+//! What a request may omit. An adapter that names no LAN, SAN or pool gets the only one that the cluster has, and a new
+//! profile restarts its service.
 
 use std::any::Any;
 
 use tonic::Status;
-use twinrail_proto::domain::{Name, PoolRanges, ResourceKind};
+use twinrail_proto::domain::{Name, OnFailure, PoolRanges, ResourceKind};
 use twinrail_proto::grpc::convert::reference;
 use twinrail_proto::grpc::v1::{self, vhba::WwnSource, vnic::MacSource};
-use twinrail_raft_store::state::State;
+use twinrail_raft_store::state::{ProfileSpec, State};
 
 use super::Api;
 use super::call::Head;
@@ -28,6 +29,31 @@ impl Api {
             Defaults::of(&*self.read(head, false).await?).complete(&mut message);
         }
         Ok(message)
+    }
+
+    /// A profile that does not choose `on_failure` takes it from a template that does, and otherwise restarts.
+    pub(super) async fn restart_by_default(&self, head: &Head, spec: &mut ProfileSpec) -> Result<(), Status> {
+        let inherits = match spec.template.as_ref().filter(|_| !spec.listed_only) {
+            Some(name) => {
+                let state = self.read(head, false).await?;
+                state.templates().get(name).is_some_and(|template| template.value.sets_on_failure())
+            }
+            None => false,
+        };
+        if !inherits {
+            spec.application.recovery.on_failure = OnFailure::Restart;
+        }
+        Ok(())
+    }
+}
+
+/// For a new template. An updating one leaves the choice to each profile, which could not change what it sets.
+pub(super) fn restart_in_copies(message: &mut dyn Any) {
+    if let Some(template) = message.downcast_mut::<v1::Template>()
+        && template.on_failure == i32::from(v1::OnFailure::Unspecified)
+        && template.mode() != v1::TemplateMode::Updating
+    {
+        template.set_on_failure(v1::OnFailure::Restart);
     }
 }
 

@@ -261,7 +261,8 @@ impl Api {
         id: &str,
         message: Option<T::Message>,
     ) -> Result<Changed<T::Message>, Status> {
-        let message = self.with_defaults(head.head(), message).await?;
+        let mut message = self.with_defaults(head.head(), message).await?;
+        super::defaults::restart_in_copies(&mut message);
         let (name, value) = checked(|problems| {
             let name = parse_name(id, &Path::Root(T::ID_FIELD), problems)?;
             let value = T::read(message, name.clone(), &Path::Root(T::FIELD), problems);

@@ -186,7 +186,7 @@ export const application: Field[] = [
       ["ON_FAILURE_RESTART", "Restart"],
       ["ON_FAILURE_MOVE", "Restart, then move"],
     ],
-    { none: "Default: only report it" },
+    { none: "Default: restart" },
   ),
   text("max_restarts", "Maximum restarts", {
     notation: integer,

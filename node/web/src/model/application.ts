@@ -17,7 +17,7 @@ export function mountText(name: string, { vhba, lun, readOnly, options, raw, for
 
 export function onFailureText({ onFailure, maxRestarts, service }: Profile | Template): string {
   const restarts = `up to ${count(maxRestarts || DEFAULT_RESTARTS, "restart")}`;
-  if (onFailure === OnFailure.RESTART) return restarts;
+  if (onFailure === OnFailure.RESTART) return service && restarts;
   if (onFailure === OnFailure.MOVE) return `${restarts}, then moves to a spare`;
   return service && "only reported";
 }

@@ -36,7 +36,7 @@ pub struct Template {
     #[serde(skip_serializing_if = "is_default")]
     pub vm: bool,
     #[serde(skip_serializing_if = "is_default")]
-    pub on_failure: OnFailure,
+    pub on_failure: Option<OnFailure>,
     #[serde(skip_serializing_if = "is_default")]
     pub max_restarts: RestartLimit,
     #[serde(skip_serializing_if = "is_default")]
@@ -90,7 +90,7 @@ impl Template {
             on_server_loss,
             spare_label: spare_labels,
             vm,
-            on_failure,
+            on_failure: Some(on_failure).filter(|action| !is_default(action)),
             max_restarts: RestartLimit(max_restarts.unwrap_or_default()),
             apart,
             spare_old_server,
@@ -130,7 +130,7 @@ impl Template {
             spare_labels: spare_label.clone(),
             vm: *vm,
             recovery: Recovery {
-                on_failure: *on_failure,
+                on_failure: on_failure.unwrap_or_default(),
                 max_restarts: max_restarts.get(),
                 apart: apart.clone(),
                 spare_old_server: *spare_old_server,

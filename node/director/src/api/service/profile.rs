@@ -69,7 +69,8 @@ impl v1::profile_service_server::ProfileService for Api {
         } = request;
         let head = head.change(request_id, validate_only);
         let profile = self.with_defaults(head.head(), profile).await?;
-        let (name, server, spec) = checked(|problems| {
+        let omits_on_failure = profile.on_failure() == v1::OnFailure::Unspecified;
+        let (name, server, mut spec) = checked(|problems| {
             let server = parse_optional_reference(ResourceKind::Server, &server, &Path::Root("server"), problems);
             let name = parse_name(&profile_id, &Path::Root("profile_id"), problems);
             let spec = read_profile(profile, &Path::Root("profile"), problems);
@@ -93,6 +94,9 @@ impl v1::profile_service_server::ProfileService for Api {
                 ProfileSpec { listed_only, template_macs, template_wwns, template_addresses, ..spec? },
             ))
         })?;
+        if omits_on_failure {
+            self.restart_by_default(head.head(), &mut spec).await?;
+        }
         let operation = Operation::CreateProfile { name: name.clone(), spec };
         let (profile, outcome) = match server {
             Some(server) => self.create_deployed(&head, name, operation, server).await?,
