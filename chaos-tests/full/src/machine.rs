@@ -13,7 +13,9 @@ use tokio::sync::broadcast::error::RecvError;
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 use twinrail_common::clock::unix_millis;
-use twinrail_common::config::{DirectorConfig, INTERNAL_PORT, InitialDirector, Rails, TimingSettings};
+use twinrail_common::config::{
+    DirectorConfig, DirectorSecurity, INTERNAL_PORT, InitialDirector, Rails, TimingSettings,
+};
 use twinrail_director::{Cluster, Director, Environment, RaftSettings, Vhbas};
 use twinrail_proto::domain::{DirectorId, DirectorRole, Name, Rail};
 use twinrail_raft_store::store::{Backup, Checks, Identity, Notice, StateView, Store, Workers};
@@ -198,7 +200,7 @@ impl Machine {
             news: heard,
             vhbas: Vhbas::idle(name(self.number))?,
             dial: twinrail_common::link::Dial::new(wire::dial),
-            security: twinrail_director::Security::open(twinrail_common::config::Mode::OpenOnPurpose),
+            security: twinrail_director::Security::open(twinrail_common::config::Mode::Open),
             raft: self.raft,
         };
         let mut director = Director::start(self.config(id, join, alone), environment).await?;
@@ -241,8 +243,10 @@ impl Machine {
             carrier: Default::default(),
             directors: directors.collect(),
             join,
+            // The invariants describe a cluster without a grace.
+            initial_quorum_grace: Default::default(),
             listen: Default::default(),
-            security: None,
+            security: Some(DirectorSecurity { insecure: true, ..Default::default() }),
             timing: self.own.lock().timing,
             telemetry: Default::default(),
             webhook: None,

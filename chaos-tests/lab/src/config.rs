@@ -109,6 +109,11 @@ fn render(layout: &Layout, id: &LabId, name: &str, kind: MachineKind) -> Result<
         set_default(&mut extra, "listen", "socket", &security::socket(&run_dir, name));
     } else if layout.secure {
         extra.entry("security").or_insert_with(|| toml::Table::new().into());
+    } else {
+        extra.entry("security").or_insert_with(|| toml::toml! { insecure = true }.into());
+    }
+    if is_director && !layout.default_grace {
+        extra.insert("initial_quorum_grace".to_owned(), "0".into());
     }
     let flight_recorder = layout.flight_recorder.then(|| flight_file(&run_dir, name));
     let assumed_servers = layout.assumed_servers.filter(|_| is_director);

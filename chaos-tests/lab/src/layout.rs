@@ -160,7 +160,7 @@ pub struct Layout {
     pub small_disk: Option<(String, u64)>,
     /// Every machine records which frames of which epoch went where (see [`super::flight`]).
     pub flight_recorder: bool,
-    /// Every machine has `[security]`, with the keys of [`super::security`].
+    /// Every machine has the keys of [`super::security`]. Otherwise, it has `insecure = true`.
     pub secure: bool,
     /// Each director has its own copy of the CA, which a rotation needs.
     pub separate_cas: bool,
@@ -168,6 +168,8 @@ pub struct Layout {
     /// `cipher` in `[rails]` of every machine.
     pub cipher: Option<&'static str>,
     pub timeouts: Timeouts,
+    /// The cluster has the default quorum grace. Otherwise it starts without one, so that a test sees what leases do.
+    pub default_grace: bool,
     /// Directors pace their hellos as in a cluster of this size.
     pub assumed_servers: Option<u32>,
     /// Sections and keys added to every director's configuration file.
@@ -221,6 +223,7 @@ impl Layout {
             secure: std::env::var_os(OPEN_VARIABLE).is_none(),
             separate_cas: false,
             timeouts: Timeouts::Default,
+            default_grace: false,
             assumed_servers: std::env::var(SERVERS_VARIABLE).ok().and_then(|number| number.parse().ok()),
             director_extra: toml::Table::new(),
             server_extra: toml::Table::new(),

@@ -71,7 +71,9 @@ pub fn certify_server(run_dir: &Path, configuration: &toml::Table) -> Result<()>
         return Ok(());
     };
     let folder = Path::new(state_dir).join("security");
-    if !configuration.contains_key("security") || Credentials::exist_in(&folder) {
+    if configuration.get("security").is_none_or(|security| security.get("insecure").is_some())
+        || Credentials::exist_in(&folder)
+    {
         return Ok(());
     }
     certify(&ca_folder(run_dir), &folder, principal(cluster, Kind::Server, name)?)

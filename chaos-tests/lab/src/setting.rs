@@ -15,7 +15,7 @@ use super::rootless;
 pub const VERBS_VARIABLE: &str = "TWINRAIL_LAB_VERBS";
 /// Set to anything where the machine is emulated.
 pub const EMULATED_VARIABLE: &str = "TWINRAIL_LAB_EMULATED";
-/// Set to anything for labs without `[security]`: releases before it need that.
+/// Set to anything for labs with `insecure = true`.
 pub const OPEN_VARIABLE: &str = "TWINRAIL_LAB_OPEN";
 /// A number of servers, for labs whose directors pace their hellos as in a cluster of that size.
 pub const SERVERS_VARIABLE: &str = "TWINRAIL_LAB_ASSUMED_SERVERS";

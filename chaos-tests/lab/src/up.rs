@@ -38,7 +38,14 @@ pub fn run(options: &UpOptions) -> Result<()> {
     let rail_family = if options.ipv6 { RailFamily::V6 } else { RailFamily::V4 };
     let rail_mtu = options.rail_mtu.unwrap_or(layout.rail_mtu);
     let layout = if options.san { layout.with_loop_devices() } else { layout };
-    let mut lab = Lab::build(Layout { rail_mtu, rail_family, san: options.san, separate_cas: true, ..layout })?;
+    let mut lab = Lab::build(Layout {
+        rail_mtu,
+        rail_family,
+        san: options.san,
+        separate_cas: true,
+        default_grace: true,
+        ..layout
+    })?;
     if options.cluster {
         lab.start_all()?;
     }

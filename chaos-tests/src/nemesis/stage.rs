@@ -62,9 +62,10 @@ pub struct Stage {
 impl Stage {
     pub fn set(plan: &Plan) -> Result<Self> {
         let usual = plan.interface.enable(layout(plan));
-        // An older build may not know `[security]`.
-        let secure = usual.secure && plan.old_program.is_none();
-        let layout = Layout { san: true, secure, small_disk: Some((SMALL_DISK.0.to_owned(), SMALL_DISK.1)), ..usual };
+        // An older build would refuse the setting that switches the grace off.
+        let default_grace = plan.grace || plan.old_program.is_some();
+        let layout =
+            Layout { san: true, default_grace, small_disk: Some((SMALL_DISK.0.to_owned(), SMALL_DISK.1)), ..usual };
         let mut lab = Lab::build(layout)?;
         match Self::set_in(&mut lab, plan) {
             Ok(set) => Ok(set.with(lab, plan)),
@@ -83,8 +84,8 @@ impl Stage {
         }
         let cards = Scenario::deploy_in(lab, &CARD_SERVERS)?;
         let cli = lab.any_cli()?;
-        if plan.grace {
-            cli.run("cluster update --quorum-grace 1d")?;
+        if !plan.grace && lab.layout.default_grace {
+            cli.run("cluster update --quorum-grace 0")?;
         }
         if plan.includes(SERVER_LOSS) {
             servers::prepare(lab, &cli)?;

@@ -108,7 +108,7 @@ fn from_0_5_and_back() -> Result<()> {
     let _turn = remnants::turn()?;
     setting::share();
     let old = build_release("272c419")?;
-    let mut lab = Lab::build(layout())?;
+    let mut lab = Lab::build(Layout { default_grace: true, ..layout() })?;
     let new = lab.programs.twinrail()?.to_owned();
     for director in DIRECTORS {
         lab.launch(director)?.program = Some(install(&lab, director, &old)?);
@@ -127,6 +127,7 @@ fn from_0_5_and_back() -> Result<()> {
         let cli = lab.any_cli()?;
         cli.run_past_refusal("cluster finalize", "does not support", RETURNS_WITHIN)?;
         cli.wait_until("cluster show", RETURNS_WITHIN, |cluster| cluster["upgradeUnfinalized"].is_null())?;
+        ensure!(cli.json("cluster show")?["quorumGrace"] == "604800s", "the cluster did not get the default grace");
         cli.run("profile update web-1 --description upgraded").map(drop)
     })
 }

@@ -190,7 +190,7 @@ mod tests {
         let application =
             Application { service: Some(name("db")), on_server_loss: OnServerLoss::Spare, ..Application::default() };
         for operation in [
-            Operation::Finalize { level: level.0, luns: Vec::new() },
+            Operation::Finalize { level: level.0, luns: Vec::new(), quorum_grace: None },
             Operation::AttachServer { name: name("s1"), machine_id: "1".to_owned(), rails, key: None },
             Operation::CreateProfile { name: name("db"), spec: ProfileSpec { application, ..ProfileSpec::default() } },
             Operation::BindProfile { profile: name("db"), server: name("s1"), homes: Vec::new(), if_match: None },

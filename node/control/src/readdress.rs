@@ -43,7 +43,7 @@ mod tests {
         let mut application =
             Application { service: Some(name("db")), on_server_loss: OnServerLoss::Spare, ..Application::default() };
         application.recovery.quorum_grace = Some("1h".parse().unwrap());
-        apply(&mut state, Operation::Finalize { level: Vocabulary::NEWEST.0, luns: Vec::new() });
+        apply(&mut state, Operation::Finalize { level: Vocabulary::NEWEST.0, luns: Vec::new(), quorum_grace: None });
         apply(&mut state, Operation::AttachServer { name: name("s1"), machine_id: "1".to_owned(), rails, key: None });
         apply(
             &mut state,

@@ -353,7 +353,7 @@ fn with_a_grace_a_director_that_cannot_serve_is_a_fallback_from_level_15_on() {
             server_lost_after_ms: None,
             quorum_grace: Some(level.try_into().unwrap()),
         };
-        apply(&mut bench.state, Operation::Finalize { level, luns: Vec::new() });
+        apply(&mut bench.state, Operation::Finalize { level, luns: Vec::new(), quorum_grace: None });
         apply(&mut bench.state, set_grace);
         let world = bench.control.world(at(bench.ms).moment);
         for operation in

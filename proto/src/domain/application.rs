@@ -5,7 +5,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use super::{FileSystemType, LunNumber, MountOption, Name, PhaseTime, QuorumGrace, Recovery, UnixMillis};
+use super::{ClusterGrace, FileSystemType, LunNumber, MountOption, Name, PhaseTime, QuorumGrace, Recovery, UnixMillis};
 
 /// Labels of a server, or those that a profile requires of a spare.
 pub type Labels = BTreeMap<String, String>;
@@ -61,13 +61,10 @@ impl Application {
         self.service.is_some() || !self.mounts.is_empty()
     }
 
-    /// The grace that applies, given the cluster's. A grace can delay the takeover by a spare, so a profile that asks
-    /// for a spare does not inherit it.
-    pub fn quorum_grace(&self, of_cluster: QuorumGrace) -> QuorumGrace {
-        self.recovery.quorum_grace.unwrap_or(match self.on_server_loss {
-            OnServerLoss::Stay => of_cluster,
-            OnServerLoss::Spare => QuorumGrace::NONE,
-        })
+    /// The grace that applies, given the cluster's.
+    pub fn quorum_grace(&self, cluster: ClusterGrace) -> QuorumGrace {
+        let inherits = self.on_server_loss == OnServerLoss::Stay || cluster.includes_protected;
+        self.recovery.quorum_grace.unwrap_or(if inherits { cluster.grace } else { QuorumGrace::NONE })
     }
 
     /// These settings, overridden by all that `other` sets.

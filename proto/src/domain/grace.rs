@@ -13,6 +13,15 @@ const UNITS: [(&str, u32); 4] = [("d", 86_400), ("h", 3_600), ("m", 60), ("s", 1
 #[serde(try_from = "u32")]
 pub struct QuorumGrace(u32);
 
+/// What profiles without a grace of their own inherit.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ClusterGrace {
+    pub grace: QuorumGrace,
+    /// A grace delays a takeover while a director is unreachable, so profiles that ask for a spare do not inherit it.
+    /// They do if the cluster cannot lose a director, because it then commits no takeover without that director anyway.
+    pub includes_protected: bool,
+}
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum QuorumGraceError {
     #[error("must be whole seconds, from 0 to 365 days")]
@@ -24,6 +33,8 @@ pub enum QuorumGraceError {
 impl QuorumGrace {
     /// Traffic stops with the lease.
     pub const NONE: Self = Self(0);
+    /// Outlasts a long weekend and the delivery of a spare part.
+    pub const DEFAULT: Self = Self(7 * 86_400);
     pub const LONGEST: Self = Self(365 * 86_400);
 
     pub fn duration(self) -> Duration {

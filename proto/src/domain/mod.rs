@@ -48,7 +48,7 @@ pub use cluster::{AdminState, Director, DirectorRole, Rail, RailAddresses, Serve
 pub use description::{Description, DescriptionError};
 pub use failover::{FailoverCause, FailoverReceipt, HomeMove, PhaseTime, ReceiptMove};
 pub use file_system::{FileSystemType, FileSystemTypeError};
-pub use grace::{QuorumGrace, QuorumGraceError};
+pub use grace::{ClusterGrace, QuorumGrace, QuorumGraceError};
 pub use identity::{IdentityError, MacAddress, Wwn};
 pub use ip::{HostAddress, IpError, IpRoute, Prefix, addresses_in};
 pub use ipnet::IpNet;

@@ -17,6 +17,7 @@ use super::{CaChange, Command, MoveStep, Operation, ServiceAction, State, TaskCh
 const TIME: &str = "the time";
 /// The outcome of a call that was not allowed.
 const REFUSED: &str = "refused";
+const SETS_GRACE: &str = ", quorum_grace = ";
 const DAY: UnixMillis = 24 * 3_600 * 1_000;
 
 impl AuditEntry {
@@ -68,6 +69,12 @@ impl State {
         if self.record.audit.len() > MAX_AUDIT_ENTRIES {
             self.record.audit.pop_front();
         }
+    }
+
+    /// Whether an operator has set the cluster's quorum grace, as far as the audit trail reaches back. The state of 0.5
+    /// has no other record of it.
+    pub fn was_grace_chosen(&self) -> bool {
+        self.record.audit.iter().any(|entry| entry.resource == "cluster" && entry.summary.contains(SETS_GRACE))
     }
 
     fn has_many_refusals(&self, now: UnixMillis) -> bool {
@@ -126,7 +133,7 @@ fn describe(operation: &Operation) -> (&'static str, String, String) {
         SetTiming { timing, server_lost_after_ms, quorum_grace, .. } => {
             let lost_after =
                 server_lost_after_ms.map(|ms| format!(", server_lost_after_ms = {ms}")).unwrap_or_default();
-            let grace = quorum_grace.map(|grace| format!(", quorum_grace = {grace}")).unwrap_or_default();
+            let grace = quorum_grace.map(|grace| format!("{SETS_GRACE}{grace}")).unwrap_or_default();
             ("set", "cluster".to_owned(), format!(" timing to {timing}{lost_after}{grace}"))
         }
         ConfirmOff { machine } => ("confirm", machine.to_string(), " is powered off".to_owned()),

@@ -87,6 +87,9 @@ pub enum Operation {
         /// The LUNs that profiles mount or share when claims on LUNs begin.
         #[serde(default, skip_serializing_if = "Vec::is_empty")]
         luns: Vec<FoundLun>,
+        /// The quorum grace of a cluster that has none.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        quorum_grace: Option<QuorumGrace>,
     },
 
     /// Resets the state's time to this command's, after a previous leader's clock ran ahead.

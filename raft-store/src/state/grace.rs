@@ -7,14 +7,17 @@
 use std::collections::BTreeMap;
 
 use twinrail_proto::domain::{
-    AdminState, Director, DirectorId, DirectorRole, Name, Profile, QuorumGrace, ResourceKey, ResourceKind, Revision,
-    Server,
+    AdminState, ClusterGrace, Director, DirectorId, DirectorRole, Name, Profile, QuorumGrace, ResourceKey,
+    ResourceKind, Revision, Server,
 };
 
 use super::draft::Changes;
 use super::record::{FormerGrace, GraceRecord};
 use super::stored_resource::StoredResource;
-use super::{Operation, State, rules};
+use super::{Operation, State, Vocabulary, rules};
+
+/// Fewer directors have no quorum without one of them.
+const DIRECTORS_TO_LOSE_ONE: usize = 3;
 
 /// A drained director or a witness has no grace, so that it can be stopped or removed without a confirmation.
 fn has_grace(director: &Director) -> bool {
@@ -27,8 +30,18 @@ impl State {
         self.record.grace.cluster
     }
 
+    pub fn cluster_grace(&self) -> ClusterGrace {
+        ClusterGrace { grace: self.quorum_grace(), includes_protected: self.record.grace.includes_protected }
+    }
+
+    /// What [`Self::cluster_grace`] would be with another setting.
+    pub fn cluster_grace_with(&self, grace: QuorumGrace) -> ClusterGrace {
+        let is_small = self.level() >= Vocabulary::RELEASE_0_6 && self.directors().len() < DIRECTORS_TO_LOSE_ONE;
+        ClusterGrace { grace, includes_protected: is_small }
+    }
+
     pub fn grace_of(&self, profile: &Profile) -> QuorumGrace {
-        profile.application.quorum_grace(self.quorum_grace())
+        profile.application.quorum_grace(self.cluster_grace())
     }
 
     /// The longest grace of the cluster or of a deployed profile.
@@ -106,14 +119,16 @@ impl State {
     /// Must run before the tables and the timing are changed.
     pub(super) fn commit_grace(&mut self, operation: &Operation, rules: u8, changes: &Changes) {
         let before = self.record.grace.clone();
-        self.note_reductions(changes);
+        let next = self.next_cluster_grace(operation, rules, changes);
+        self.note_reductions(changes, next);
         if self.record.grace.former != before.former {
             let known =
                 if before.former.is_empty() { Some(BTreeMap::new()) } else { before.former_of_profiles.clone() };
             let known = known.filter(|_| rules >= rules::FORMER_GRACE_BY_PROFILE);
-            self.record.grace.former_of_profiles = known.map(|known| self.with_reduced_profiles(known, changes));
+            self.record.grace.former_of_profiles = known.map(|known| self.with_reduced_profiles(known, changes, next));
         }
-        self.record.grace.cluster = changes.extras.quorum_grace.unwrap_or(before.cluster);
+        self.record.grace.cluster = next.grace;
+        self.record.grace.includes_protected = next.includes_protected;
         match operation {
             Operation::ConfirmOff { machine } => self.confirm_off(machine, changes.revision),
             Operation::SettleGrace { directors, servers } => self.record.grace.settle(directors, servers),
@@ -135,6 +150,17 @@ impl State {
         }
     }
 
+    fn next_cluster_grace(&self, operation: &Operation, rules: u8, changes: &Changes) -> ClusterGrace {
+        let grace = changes.extras.quorum_grace.unwrap_or(self.quorum_grace());
+        if rules < rules::GRACE_OF_SMALL_CLUSTERS && !self.is_raised_to(Vocabulary::RELEASE_0_6, operation) {
+            return ClusterGrace { grace, ..self.cluster_grace() };
+        }
+        let edited = Director::overlay(&changes.overlays);
+        let unedited = self.directors().keys().filter(|name| !edited.contains_key(*name));
+        let directors = unedited.count() + edited.values().flatten().count();
+        ClusterGrace { grace, includes_protected: directors < DIRECTORS_TO_LOSE_ONE && !grace.is_none() }
+    }
+
     /// The confirmation for a replaced machine ends with its last release, so that it never counts for the new machine.
     fn is_last_on_former_machine(&self, profile: &Name, server: &Name) -> bool {
         let is_there =
@@ -142,10 +168,10 @@ impl State {
         self.profiles_on(server).filter(is_there).map(|profile| &profile.name).eq([profile])
     }
 
-    fn note_reductions(&mut self, changes: &Changes) {
+    fn note_reductions(&mut self, changes: &Changes, next: ClusterGrace) {
         let lease_ms = self.timing().unwrap_or_default().lease_ms;
         let is_lease_shortened = self.shortens_lease(changes);
-        let reduced = if is_lease_shortened { self.longest_grace() } else { self.longest_reduced(changes) };
+        let reduced = if is_lease_shortened { self.longest_grace() } else { self.longest_reduced(changes, next) };
         let edited = Director::overlay(&changes.overlays);
         if reduced.is_none() && edited.is_empty() {
             return;
@@ -170,15 +196,15 @@ impl State {
         &self,
         mut former: BTreeMap<Name, QuorumGrace>,
         changes: &Changes,
+        next: ClusterGrace,
     ) -> BTreeMap<Name, QuorumGrace> {
         let affects_all = self.shortens_lease(changes) || !Director::overlay(&changes.overlays).is_empty();
-        let of_cluster = changes.extras.quorum_grace.unwrap_or(self.quorum_grace());
         let edited = Profile::overlay(&changes.overlays);
         for profile in self.profiles().values().map(|stored| &stored.value).filter(|profile| profile.binding.is_some())
         {
             let before = self.grace_of(profile);
             let after = edited.get(&profile.name).and_then(Option::as_ref).unwrap_or(profile);
-            if !before.is_none() && (affects_all || after.application.quorum_grace(of_cluster) < before) {
+            if !before.is_none() && (affects_all || after.application.quorum_grace(next) < before) {
                 let longest = former.entry(profile.name.clone()).or_default();
                 *longest = before.max(*longest);
             }
@@ -191,13 +217,14 @@ impl State {
     }
 
     /// The longest grace, of the cluster or of a deployed profile, that a command reduces.
-    fn longest_reduced(&self, changes: &Changes) -> QuorumGrace {
-        let of_cluster = changes.extras.quorum_grace.map(|after| (self.quorum_grace(), after));
+    fn longest_reduced(&self, changes: &Changes, next: ClusterGrace) -> QuorumGrace {
+        let excludes_protected = self.record.grace.includes_protected && !next.includes_protected;
+        let of_cluster = (self.quorum_grace(), if excludes_protected { QuorumGrace::NONE } else { next.grace });
         let of_profiles = Profile::overlay(&changes.overlays).iter().filter_map(|(name, after)| {
             let before = self.profiles().get(name).filter(|before| before.value.binding.is_some())?;
             Some((self.grace_of(&before.value), self.grace_of(after.as_ref()?)))
         });
-        let reduced = of_profiles.chain(of_cluster).filter(|(before, after)| after < before);
+        let reduced = of_profiles.chain([of_cluster]).filter(|(before, after)| after < before);
         reduced.map(|(before, _)| before).max().unwrap_or_default()
     }
 

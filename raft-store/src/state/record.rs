@@ -26,6 +26,9 @@ pub struct Branch {
 #[serde(default)]
 pub(super) struct GraceRecord {
     pub cluster: QuorumGrace,
+    /// See [`ClusterGrace`](twinrail_proto::domain::ClusterGrace).
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub includes_protected: bool,
     pub former: BTreeMap<DirectorId, FormerGrace>,
     /// The profiles for which `former` counts, each with its longest earlier grace. `None`: it counts for all.
     #[serde(skip_serializing_if = "Option::is_none")]

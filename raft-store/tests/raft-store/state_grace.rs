@@ -30,6 +30,30 @@ fn a_protected_profile_has_no_grace_unless_it_sets_one() {
 }
 
 #[test]
+fn a_protected_profile_has_the_grace_while_the_cluster_cannot_lose_a_director() {
+    let mut cluster = cluster();
+    cluster.run("finalize 16\nprofile b spare vnic:eth0=prod,macs\nbind b s2 *=d1");
+    let graces = |cluster: &Cluster| {
+        let profile = &cluster.state.profiles()[&name("b")].value;
+        [cluster.state.grace_of(profile), cluster.state.possible_grace(profile)].map(|grace| grace.to_string())
+    };
+    cluster.run("delete-director d4");
+    assert_eq!(graces(&cluster), ["0", "0"]);
+    cluster.run("confirm-off directors/d3\ndelete-director d3");
+    assert_eq!(graces(&cluster), ["1h", "1h"]);
+    cluster.run("director d5 id=5 role=witness");
+    assert_eq!(graces(&cluster), ["0", "1h"], "d2 may not know of the third director");
+}
+
+#[test]
+fn a_grace_of_zero_counts_as_chosen_only_if_it_was_set() {
+    let mut cluster = Cluster::new(CLUSTER);
+    assert!(!cluster.state.was_grace_chosen());
+    cluster.run("grace 1h\ngrace 0");
+    assert!(cluster.state.was_grace_chosen());
+}
+
+#[test]
 fn a_lower_grace_counts_for_a_director_only_once_it_has_applied_it() {
     let mut cluster = cluster();
     assert_eq!(possible(&cluster), "1h 1h 1h 0", "d4 is a witness");

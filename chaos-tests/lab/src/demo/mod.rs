@@ -63,7 +63,7 @@ pub fn run(stay: bool) -> ExitCode {
 fn layout() -> Result<Layout> {
     let nodes = format!("[vhba]\ndevice_nodes = {}", disk::has_device_nodes());
     let server_extra = nodes.parse().context("the demo's server settings are not valid TOML")?;
-    Ok(Layout { san: true, secure: true, applications: true, server_extra, ..Layout::default() })
+    Ok(Layout { san: true, secure: true, applications: true, default_grace: true, server_extra, ..Layout::default() })
 }
 
 fn tell(narrator: &mut Narrator, stay: bool) -> Result<()> {

@@ -16,15 +16,15 @@ const DIRECTORS: [&str; 3] = ["d1", "d2", "d3"];
 fn an_open_cluster_warns_and_becomes_secure_without_an_outage() -> Result<()> {
     with_traffic(Layout { secure: false, ..Layout::with_servers(2) }, &["s1", "s2"], |scenario| {
         let lab = &scenario.lab;
-        ["d1", "s1"].into_iter().try_for_each(|machine| says(lab, machine, "INSECURE"))?;
-        ensure!(lab.cli("d1")?.run("cluster show")?.contains("INSECURE"), "`cluster show` does not warn");
-        ensure!(metric(lab, "d1", &["insecure", "no_security_section"])? == 1.0, "the metrics do not warn");
+        ["d1", "s1"].into_iter().try_for_each(|machine| says(lab, machine, "authentication is disabled"))?;
+        ensure!(lab.cli("d1")?.run("cluster show")?.contains("insecure = true"), "`cluster show` does not warn");
+        ensure!(metric(lab, "d1", &["insecure", "on_purpose"])? == 1.0, "the metrics do not warn");
         let (at, first) = (clock::now(), as_root(lab, "d1")?);
         for name in DIRECTORS {
             let (lab, file) = (&scenario.lab, configuration(&scenario.lab, name));
-            let added =
-                format!("[security]\naccept_open = true\n[listen]\nsocket = {:?}\n", socket(lab.run_dir(), name));
-            std::fs::write(&file, std::fs::read_to_string(&file)? + &added)?;
+            let listen = format!("[listen]\nsocket = {:?}\n", socket(lab.run_dir(), name));
+            let text = std::fs::read_to_string(&file)?.replace("insecure = true", "accept_open = true");
+            std::fs::write(&file, text.replace("[listen]\n", &listen))?;
             lab.cli(name)?.run(&match name {
                 "d1" => format!("director create-ca --config {file}"),
                 _ => {
@@ -37,6 +37,7 @@ fn an_open_cluster_warns_and_becomes_secure_without_an_outage() -> Result<()> {
         for name in ["s1", "s2"] {
             let (lab, file) = (&scenario.lab, configuration(&scenario.lab, name));
             let token = token_file(lab, &first, &format!("--server {name}"))?;
+            std::fs::write(&file, std::fs::read_to_string(&file)?.replace("insecure = true", ""))?;
             lab.cli(name)?.run(&format!("server join --token-file {token} --config {file}"))?;
             restart(&mut scenario.lab, name, "server")?;
             scenario.lab.wait_for_kernel(&name.replace('s', "web-"))?;

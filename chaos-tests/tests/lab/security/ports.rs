@@ -49,6 +49,9 @@ fn an_agent_without_a_key_or_with_that_of_another_server_gets_nothing() -> Resul
         lab.start("s1")?;
         cli.wait_until("server list", SEEN_WITHIN, |it| it[0]["name"] == "servers/s1")?;
         lab.start_with("s2", |it| drop(it.remove("security")))?;
+        ensure!(!lab.wait_for_end("s2", SEEN_WITHIN)?.success(), "an agent runs without [security]");
+        says(lab, "s2", "the section [security] is required")?;
+        lab.start_with("s2", |it| it["security"] = toml::toml! { insecure = true }.into())?;
         says(lab, "s2", "authentication required")?;
         lab.kill("s2")?;
 

@@ -164,7 +164,7 @@ impl Launch {
         let differs = |theirs: &ServerConfig| !settings::differences(&self.config, theirs).is_empty();
         match settings::config_of(&greeting).filter(|theirs| greeting.machine_id == machine_id && differs(theirs)) {
             Some(theirs) if settings::report_if_unused(&mut connection).await.is_none() => {
-                Self { config: settings::postpone(self.config, theirs), text: greeting.configuration, ..self }
+                Self { config: settings::postpone(self.config, theirs), text: settings::text_of(&greeting), ..self }
             }
             _ => self,
         }

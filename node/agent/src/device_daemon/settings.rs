@@ -6,7 +6,7 @@
 use std::path::Path;
 
 use tokio::time::timeout;
-use twinrail_common::config::{ServerConfig, VhbaSettings, parse_server};
+use twinrail_common::config::{ServerConfig, VhbaSettings, missing_security, parse_server};
 use twinrail_proto::grpc::internal::v1::{HolderGreeting, HolderReport};
 
 use super::socket::{ANSWERS_WITHIN, Connection};
@@ -14,7 +14,12 @@ use crate::vhba::usage;
 
 /// Every release reads the configuration of the earlier ones.
 pub(super) fn config_of(daemon: &HolderGreeting) -> Option<ServerConfig> {
-    parse_server(Path::new("of the device daemon"), &daemon.configuration).ok()
+    parse_server(Path::new("of the device daemon"), &text_of(daemon)).ok()
+}
+
+/// The daemon gets its keys from the agent, so a `[security]` that an earlier release did not require means nothing to it.
+pub(super) fn text_of(daemon: &HolderGreeting) -> String {
+    daemon.configuration.clone() + missing_security(&daemon.configuration)
 }
 
 /// The names of the settings that differ.

@@ -161,7 +161,7 @@ pub struct Timing {
     /// to profiles with --on-server-loss spare.
     #[arg(long, value_name = "TIME", value_parser = humantime::parse_duration)]
     server_lost_after: Option<Duration>,
-    /// Time for which vNICs and disks continue without a quorum, such as 7d; 0 stops them with the lease. A profile can
+    /// Time for which vNICs and disks continue without a quorum, 7d by default; 0 stops them with the lease. A profile can
     /// override it. While a director is unreachable, a forced move from a silent server waits this long, or for
     /// `director confirm-off` or `server confirm-off`.
     #[arg(long, value_name = "TIME")]

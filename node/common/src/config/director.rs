@@ -5,10 +5,10 @@ use std::path::PathBuf;
 use serde::de::Error;
 use serde::{Deserialize, Deserializer, Serialize};
 use twinrail_proto::domain::api_address::{self, API_PORT, API_SOCKET};
-use twinrail_proto::domain::{AdminState, Director, DirectorId, DirectorRole, Name, RailAddresses};
+use twinrail_proto::domain::{AdminState, Director, DirectorId, DirectorRole, Name, QuorumGrace, RailAddresses};
 
 use super::rail::check_rails;
-use super::security::{DirectorSecurity, Mode, folder};
+use super::security::{DirectorSecurity, Mode, check_section, folder};
 use super::{
     Check, DatapathSetting, Namespace, Problem, RailChoice, Rails, Telemetry, TimingSettings, Trial, Verbs,
     WebhookConfig, check_cluster, check_directors, check_path, problem_if,
@@ -39,9 +39,12 @@ pub struct DirectorConfig {
     /// This director joins a running cluster (after `twinrail director add` there) and does not found one.
     #[serde(default)]
     pub join: bool,
+    /// Of a cluster that this director bootstraps.
+    #[serde(default = "default_grace", deserialize_with = "read_grace")]
+    pub initial_quorum_grace: QuorumGrace,
     #[serde(default)]
     pub listen: Listen,
-    /// None: the director is open.
+    /// `None` only in a file that is refused.
     pub security: Option<DirectorSecurity>,
     #[serde(default)]
     pub timing: TimingSettings,
@@ -73,6 +76,15 @@ pub struct InitialDirector {
     /// The public API as clients reach it, `host:port`; the port may be left out.
     #[serde(deserialize_with = "read_api_address")]
     pub api: String,
+}
+
+fn default_grace() -> QuorumGrace {
+    QuorumGrace::DEFAULT
+}
+
+fn read_grace<'de, D: Deserializer<'de>>(value: D) -> Result<QuorumGrace, D::Error> {
+    let value = toml::Value::deserialize(value)?;
+    value.as_str().unwrap_or(&value.to_string()).parse().map_err(Error::custom)
 }
 
 fn read_api_address<'de, D: Deserializer<'de>>(text: D) -> Result<String, D::Error> {
@@ -173,10 +185,9 @@ impl DirectorConfig {
 
     pub fn mode(&self) -> Mode {
         match &self.security {
-            None => Mode::Open,
-            Some(it) if it.insecure => Mode::OpenOnPurpose,
+            Some(it) if it.insecure => Mode::Open,
             Some(it) if it.accept_open => Mode::AcceptsOpen,
-            Some(_) => Mode::Secure,
+            Some(_) | None => Mode::Secure,
         }
     }
 
@@ -246,6 +257,7 @@ impl Check for DirectorConfig {
                 "all directors are witnesses; at least one must be able to serve adapters",
             ),
             problem_if(!(1..=MAX_THREADS).contains(&self.threads()), "threads", format!("must be 1 to {MAX_THREADS}")),
+            check_section(self.security.is_some()),
             self.mode().check(&self.rails).err(),
             self.timing.check().err(),
             self.telemetry.check().err(),

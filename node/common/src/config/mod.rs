@@ -31,7 +31,7 @@ pub use drop_ins::Definitions;
 pub use namespace::{Namespace, Nic};
 pub use rail::{DatapathSetting, RailChoice, Transport, Verbs, VerbsRail, rail_kinds};
 pub use review::review;
-pub use security::{CipherSetting, DirectorSecurity, Mode, Protect, ServerSecurity};
+pub use security::{CipherSetting, DirectorSecurity, Mode, Protect, ServerSecurity, missing_security};
 pub use server::{KnownDirector, ServerConfig, SocketMode, VhbaSettings};
 pub use twinrail_proto::rail::INTERNAL_PORT;
 pub use vm_user::VmUser;

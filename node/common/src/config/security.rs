@@ -8,7 +8,7 @@ use serde::{Deserialize, Deserializer};
 use twinrail_datapath::auth::{Cipher, Demands, Policy};
 use twinrail_security::LIFETIME;
 
-use super::{Problem, Rails};
+use super::{Problem, Rails, problem_if};
 
 /// In `data_dir` or `state_dir`.
 const FOLDER: &str = "security";
@@ -23,7 +23,7 @@ pub enum Protect {
     Frames,
 }
 
-/// The cipher for authentication tags.
+/// The cipher for authentication tags and for disk data.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum CipherSetting {
@@ -35,9 +35,8 @@ pub enum CipherSetting {
 /// Whether a machine requires authentication.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Mode {
-    /// Its file has no `[security]`.
+    /// Only with `insecure = true`.
     Open,
-    OpenOnPurpose,
     /// A director that has the CA, but still accepts unauthenticated callers.
     AcceptsOpen,
     Secure,
@@ -97,15 +96,14 @@ impl Mode {
 
     /// At each start.
     pub fn warn(self) {
-        let why = match self {
-            Self::Open => "its configuration has no [security] section",
-            Self::AcceptsOpen => "`accept_open = true`",
-            Self::OpenOnPurpose => return tracing::info!("authentication is disabled by `insecure = true`"),
-            Self::Secure => return,
-        };
-        tracing::warn!(
-            "INSECURE: this machine trusts anyone who can reach its ports ({why}). See docs/how-to/security.md"
-        );
+        match self {
+            Self::AcceptsOpen => tracing::warn!(
+                "INSECURE: this machine trusts anyone who can reach its ports (`accept_open = true`). See \
+                 docs/how-to/security.md"
+            ),
+            Self::Open => tracing::info!("authentication is disabled by `insecure = true`"),
+            Self::Secure => {}
+        }
     }
 
     pub(super) fn check(self, rails: &Rails) -> Result<(), Problem> {
@@ -115,8 +113,21 @@ impl Mode {
             (_, CipherSetting::AesGcm) => "rails.cipher",
             (Protect::Control, CipherSetting::Aegis) => return Ok(()),
         };
-        Err(Problem::new(field, "requires security: add a [security] section without `insecure = true`"))
+        Err(Problem::new(field, "requires security: remove `insecure = true`"))
     }
+}
+
+/// A file without the section may have lost it, or may be that of an open cluster of 0.5. Only its owner knows which.
+pub(super) fn check_section(is_present: bool) -> Option<Problem> {
+    let problem = "the section [security] is required. In a secure cluster, add it. In an open cluster, add it with \
+                   `insecure = true`, on every director and every server";
+    problem_if(!is_present, "security", problem)
+}
+
+/// What to append to a configuration so that it has the section.
+pub fn missing_security(text: &str) -> &'static str {
+    let is_missing = text.parse::<toml::Table>().is_ok_and(|table| !table.contains_key("security"));
+    if is_missing { "\n[security]\n" } else { "" }
 }
 
 /// `dir`, or the usual directory beside the machine's other files.

@@ -7,7 +7,7 @@ use twinrail_proto::domain::{Memory, Name, RailAddresses};
 use super::application::{ApplicationConfig, check_applications};
 use super::drop_ins::Definitions;
 use super::rail::check_rails;
-use super::security::{Mode, ServerSecurity, folder};
+use super::security::{Mode, ServerSecurity, check_section, folder};
 use super::{
     Check, DatapathSetting, Problem, RailChoice, Rails, Telemetry, TimingSettings, Trial, Verbs, VmUser, check_cluster,
     check_directors, check_path, problem_if,
@@ -32,7 +32,7 @@ pub struct ServerConfig {
     pub carrier: DatapathSetting,
     /// Directors to start with; the agent learns of the others from them.
     pub directors: Vec<KnownDirector>,
-    /// None: the server is open.
+    /// `None` only in a file that is refused.
     pub security: Option<ServerSecurity>,
     #[serde(default)]
     pub timing: TimingSettings,
@@ -173,7 +173,7 @@ impl KnownDirector {
 
 impl ServerConfig {
     pub fn mode(&self) -> Mode {
-        self.security.as_ref().map_or(Mode::Open, |it| if it.insecure { Mode::OpenOnPurpose } else { Mode::Secure })
+        if self.security.as_ref().is_some_and(|security| security.insecure) { Mode::Open } else { Mode::Secure }
     }
 
     /// The applications of this file and of the drop-in files, as they are now.
@@ -200,6 +200,7 @@ impl Check for ServerConfig {
             check_path("state_dir", Some(&self.state_dir)).err(),
             check_path("security.dir", self.security.as_ref().and_then(|it| it.dir.as_deref())).err(),
             check_path("trial.flight_recorder", self.trial.flight_recorder.as_deref()).err(),
+            check_section(self.security.is_some()),
             self.mode().check(&self.rails).err(),
             relative("mount_dir", &self.mount_dir),
             relative("application_dir", &self.application_dir),

@@ -123,7 +123,7 @@ fn the_upgrade_keeps_what_profiles_share() {
     {
         let mut state = site(mounting);
         let luns = at_upgrade(&state, &seen(&state, seeing, ""));
-        apply(&mut state, Operation::Finalize { level: 16, luns });
+        apply(&mut state, Operation::Finalize { level: 16, luns, quorum_grace: None });
         let can_write = |profile: &&str| report(&mut state, profile, "write mounted") != "refuse";
         assert_eq!(["a", "b", "c"].into_iter().filter(can_write).collect::<String>(), writers, "{mounting}; {seeing}");
     }

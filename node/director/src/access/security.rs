@@ -137,8 +137,7 @@ impl Security {
 
     pub fn shown(&self) -> v1::Security {
         match self.mode {
-            Mode::Open => v1::Security::Open,
-            Mode::OpenOnPurpose => v1::Security::OpenOnPurpose,
+            Mode::Open => v1::Security::OpenOnPurpose,
             Mode::AcceptsOpen => v1::Security::AcceptsOpen,
             Mode::Secure => v1::Security::Secure,
         }

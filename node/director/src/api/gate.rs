@@ -53,7 +53,7 @@ pub async fn gate(State(cluster): State<Cluster>, mut request: Request, next: Ne
 async fn admit(cluster: &Cluster, caller: &Caller, path: &str) -> Result<Admitted, Status> {
     let (need, security) = (need(path), cluster.security());
     let is_open = match security.mode {
-        Mode::Open | Mode::OpenOnPurpose => true,
+        Mode::Open => true,
         Mode::AcceptsOpen => caller.certified().is_none() && matches!(need, Some(Need::Role(_))),
         Mode::Secure => false,
     };

@@ -140,7 +140,8 @@ async fn found(core: &SharedCore) -> Result<(), NotLeader> {
 async fn initial_level(core: &SharedCore) -> Option<Operation> {
     for _ in 0..VERSION_QUERIES {
         let Some(unconfirmed) = core.director_without(Vocabulary::NEWEST) else {
-            return Some(Operation::Finalize { level: Vocabulary::NEWEST.0, luns: Vec::new() });
+            let quorum_grace = Some(core.config.initial_quorum_grace);
+            return Some(Operation::Finalize { level: Vocabulary::NEWEST.0, luns: Vec::new(), quorum_grace });
         };
         core.ask_for_store(&unconfirmed, core.members.id_of(&unconfirmed)?).await;
     }

@@ -153,8 +153,7 @@ fn spares(core: &Core, families: &mut Families<'_>) -> fmt::Result {
 
 fn security(core: &Core, families: &mut Families<'_>) -> fmt::Result {
     let security = &core.security;
-    let open =
-        [(Mode::Open, "no_security_section"), (Mode::OpenOnPurpose, "on_purpose"), (Mode::AcceptsOpen, "accept_open")];
+    let open = [(Mode::Open, "on_purpose"), (Mode::AcceptsOpen, "accept_open")];
     let open = open.map(|(mode, why)| (vec![("why", why.to_owned())], f64::from(u8::from(mode == security.mode))));
     families.gauges("insecure", "1 if this director accepts unauthenticated requests, by reason", open)?;
     let own = security.keys.iter().flat_map(|keys| {

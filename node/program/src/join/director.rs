@@ -143,7 +143,7 @@ fn secure(path: &Path) -> Result<(DirectorConfig, Visit), JoinError> {
     match config.mode().has_keys() {
         true => Ok((config, visit)),
         false => Err(JoinError::Unfit(format!(
-            "security is disabled in {}: add [security] first; see docs/how-to/security.md",
+            "security is disabled in {}: remove `insecure = true` first; see docs/how-to/security.md",
             path.display()
         ))),
     }

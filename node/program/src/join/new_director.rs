@@ -14,10 +14,8 @@ use twinrail_common::rails::route_check;
 use twinrail_director::{Membership, membership};
 use twinrail_proto::domain::api_address::{self, API_SOCKET};
 use twinrail_proto::domain::{DirectorRole, Name, QuorumGrace, RailAddresses};
-use twinrail_proto::grpc::convert::write_grace;
 use twinrail_proto::grpc::internal::v1::JoinRequest;
 use twinrail_proto::grpc::v1;
-use twinrail_proto::grpc::v1::cluster_service_client::ClusterServiceClient;
 use twinrail_proto::grpc::v1::director_service_client::DirectorServiceClient;
 use twinrail_security::{Authority, files};
 
@@ -54,8 +52,8 @@ pub struct DirectorInit {
     /// Use RDMA for disk data and frames, without the kernel datapath. Machines that join adopt this setting.
     #[arg(long)]
     verbs: bool,
-    /// Time for which vNICs and disks continue without a quorum, such as 7d. See `twinrail cluster update`.
-    #[arg(long, value_name = "TIME", default_value_t)]
+    /// Time for which vNICs and disks continue without a quorum, or 0. See `twinrail cluster update`.
+    #[arg(long, value_name = "TIME", default_value_t = QuorumGrace::DEFAULT)]
     quorum_grace: QuorumGrace,
     /// Create the pools `macs` and `wwns`, each with 65,536 locally administered addresses under a random prefix.
     #[arg(long)]
@@ -143,7 +141,8 @@ pub fn init_director(arguments: DirectorInit, options: &Options) -> LocalBoxFutu
             )));
         }
         let temporary = machine.director(&config.data_dir, false, &config.directors)?;
-        let warnings = bootstrap(&temporary, &config.data_dir, configure(quorum_grace, pools)).await?;
+        let temporary = format!("initial_quorum_grace = \"{quorum_grace}\"\n{temporary}");
+        let warnings = bootstrap(&temporary, &config.data_dir, configure(pools)).await?;
         let next = setup.finish(&machine, &config.directors, draft)?;
         warnings.iter().for_each(|warning| eprintln!("warning: {warning}"));
         // If the unit was started, this waits until the cluster accepts commands.
@@ -189,30 +188,9 @@ async fn bootstrap(
     if is_founded { Ok(warnings) } else { Err(JoinError::Bootstrap(data_dir.to_owned())) }
 }
 
-async fn configure(grace: QuorumGrace, with_pools: bool) -> Vec<String> {
-    let mut warnings = Vec::new();
-    if !grace.is_none()
-        && let Err(cause) = set_grace(grace).await
-    {
-        warnings.push(format!(
-            "cannot set the quorum grace: {cause}; run `twinrail cluster update --quorum-grace {grace}`"
-        ));
-    }
-    if with_pools && let Err(cause) = pools::create().await {
-        warnings.push(format!("cannot create the pools: {cause}; use `twinrail pool create`"));
-    }
-    warnings
-}
-
-async fn set_grace(grace: QuorumGrace) -> Result<(), String> {
-    let client = ClusterServiceClient::connect(format!("unix://{API_SOCKET}")).await;
-    let request = v1::UpdateClusterRequest {
-        cluster: Some(v1::Cluster { quorum_grace: Some(write_grace(grace)), ..Default::default() }),
-        update_mask: Some(prost_types::FieldMask { paths: vec!["quorum_grace".to_owned()] }),
-        ..Default::default()
-    };
-    let updated = client.map_err(|error| error.to_string())?.update_cluster(request).await;
-    updated.map(drop).map_err(|status| status.message().to_owned())
+async fn configure(with_pools: bool) -> Vec<String> {
+    let failure = if with_pools { pools::create().await.err() } else { None };
+    Vec::from_iter(failure.map(|cause| format!("cannot create the pools: {cause}; use `twinrail pool create`")))
 }
 
 /// A director registers its store as the last step of a bootstrap.

@@ -70,9 +70,10 @@ pub fn join_server(arguments: ServerJoin, if_needed: bool) -> LocalBoxFuture<'st
                     path.display()
                 )));
             }
-            _ => what_is_missing(&config::parse_server(&path, &present)?, &given.token, &path)?.to_owned(),
+            _ => config::missing_security(&present).to_owned(),
         };
         let config = config::parse_server(&path, &(present + &added))?;
+        check_fits(&config, &given.token, &path)?;
         if device_nodes && !config.vhba.device_nodes {
             return Err(JoinError::Unfit(format!(
                 "{} exists: set `device_nodes` in its [vhba] section",
@@ -151,16 +152,15 @@ pub(super) fn append(path: &Path, text: &str) -> io::Result<()> {
     file.sync_all()
 }
 
-fn what_is_missing(present: &ServerConfig, token: &Token, path: &Path) -> Result<&'static str, JoinError> {
+fn check_fits(present: &ServerConfig, token: &Token, path: &Path) -> Result<(), JoinError> {
     let (holder, path) = (&token.principal, path.display());
     match present.mode() {
         _ if (&holder.cluster, &holder.name) != (&present.cluster, &present.name) => Err(JoinError::Unfit(format!(
             "the token is for server {} of cluster {}, but {path} is for server {} of cluster {}",
             holder.name, holder.cluster, present.name, present.cluster
         ))),
-        Mode::OpenOnPurpose => Err(JoinError::Unfit(format!("remove `insecure = true` from {path} first"))),
-        Mode::Open => Ok("\n[security]\n"),
-        Mode::AcceptsOpen | Mode::Secure => Ok(""),
+        Mode::Open => Err(JoinError::Unfit(format!("remove `insecure = true` from {path} first"))),
+        Mode::AcceptsOpen | Mode::Secure => Ok(()),
     }
 }
 

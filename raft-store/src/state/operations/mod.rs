@@ -114,7 +114,11 @@ fn run_on_machines(draft: &mut Draft<'_>, operation: &Operation) -> Result<(), R
         CreateApiToken { user, name, token } => users::create_token(draft, user, name, *token),
         DeleteApiToken { user, name } => users::delete_token(draft, user, name),
         SetUserKey { user, key } => users::set_key(draft, user, *key),
-        Finalize { level: _, luns } => luns::adopt(draft, luns),
+        Finalize { level: _, luns, quorum_grace } => {
+            draft.extras.quorum_grace =
+                quorum_grace.filter(|grace| !grace.is_none() && draft.base.quorum_grace().is_none());
+            luns::adopt(draft, luns)
+        }
         NoteToken { .. } | NoteRefusal { .. } => Ok(()),
         // `State::commit` applies these operations, because problems and tasks are not resources.
         RecordProblems(_) | AcknowledgeProblem { .. } => Ok(()),

@@ -23,7 +23,9 @@ impl Operation {
             TakeBack { operation, macs, wwns } => {
                 highest([Vocabulary::TAKES_BACK, operation.vocabulary(), macs.level(), wwns.level()])
             }
-            Finalize { level, luns } => Vocabulary(*level).max(luns.level()),
+            Finalize { level, luns, quorum_grace } => {
+                highest([Vocabulary(*level), luns.level(), Vocabulary::RELEASE_0_6.when(quorum_grace.is_some())])
+            }
             CorrectTime => Vocabulary::TAKES_BACK,
             Outrun { revision: _, epoch: _ } => Vocabulary::BRANCHES,
             Rest { macs, wwns } => highest([Vocabulary::QUARANTINE_REPORTED, macs.level(), wwns.level()]),

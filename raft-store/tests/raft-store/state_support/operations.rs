@@ -23,7 +23,7 @@ pub fn parse_operation(verb: &str, words: &mut Line<'_>, state: &State) -> Opera
         "cancel-ca" => Operation::ChangeCa(CaChange::Cancel),
         "outrun" => Operation::Outrun { revision: Revision(parse(words.next())), epoch: Epoch(parse(words.next())) },
         "rests" => rests(words),
-        "finalize" => Operation::Finalize { level: parse(words.next()), luns: Vec::new() },
+        "finalize" => Operation::Finalize { level: parse(words.next()), luns: Vec::new(), quorum_grace: None },
         "correct-time" => Operation::CorrectTime,
         "timing" | "first-timing" | "timing-after" => Operation::SetTiming {
             before: (verb == "timing-after").then(|| timing(words)),

@@ -83,10 +83,11 @@ fn operations(params: &Params, names: &Names) -> Vec<Operation> {
         });
     }
     let has_grace = !params.grace.is_none();
-    operations.extend(
-        (params.services || params.compact || has_grace)
-            .then_some(Operation::Finalize { level: Vocabulary::NEWEST.0, luns: Vec::new() }),
-    );
+    operations.extend((params.services || params.compact || has_grace).then_some(Operation::Finalize {
+        level: Vocabulary::NEWEST.0,
+        luns: Vec::new(),
+        quorum_grace: None,
+    }));
     operations.extend(has_grace.then(|| set_grace(params.grace)));
     operations
 }

@@ -6,7 +6,7 @@ use std::sync::OnceLock;
 
 use tonic::{Request, Response, Status};
 use twinrail_control::writers;
-use twinrail_proto::domain::{ResourceKind, Revision, Timing, Upgrade};
+use twinrail_proto::domain::{QuorumGrace, ResourceKind, Revision, Timing, Upgrade};
 use twinrail_proto::grpc::convert::{
     Path, Problems, duration, parse_reference, read_grace, read_millis, read_timing, resource_name, timestamp,
     write_grace, write_timing,
@@ -122,14 +122,16 @@ impl v1::cluster_service_server::ClusterService for Api {
     ) -> Reply<v1::FinalizeUpgradeResponse> {
         let (head, v1::FinalizeUpgradeRequest { request_id, validate_only }) = Head::split(request);
         let level = Vocabulary::NEWEST.0;
-        let (before, luns) = {
+        let (before, luns, quorum_grace) = {
             let state = self.read(&head, false).await?;
             let profiles = state.profiles().values().filter(|_| state.level() < Vocabulary::RELEASE_0_6);
             let seen = profiles.flat_map(|found| seen_luns(self.cluster.core(), &found.value)).collect();
-            (state.level().0, writers::at_upgrade(&state, &seen))
+            let gets_default = state.level() < Vocabulary::RELEASE_0_6 && !state.was_grace_chosen();
+            (state.level().0, writers::at_upgrade(&state, &seen), gets_default.then_some(QuorumGrace::DEFAULT))
         };
         let head = head.change(request_id, validate_only);
-        let mut outcome = head.outcome(self.change(&head, Intent::Apply(Operation::Finalize { level, luns })).await?);
+        let operation = Operation::Finalize { level, luns, quorum_grace };
+        let mut outcome = head.outcome(self.change(&head, Intent::Apply(operation)).await?);
         if before < level {
             let effect = upgrade::updated("cluster".to_owned(), "level", &before.to_string(), &level.to_string());
             outcome.effects.push(effect);

@@ -7,7 +7,8 @@ mod rules;
 mod tests;
 
 use twinrail_proto::domain::{
-    AccessList, Adapter, AdapterKind, Application, Name, Profile, QosPolicy, QuorumGrace, ResourceKind, Server,
+    AccessList, Adapter, AdapterKind, Application, ClusterGrace, Name, Profile, QosPolicy, QuorumGrace, ResourceKind,
+    Server,
 };
 use twinrail_proto::grpc::convert::{adapter_name, resource_name};
 use twinrail_proto::grpc::v1::{Disruption, Reason};
@@ -173,13 +174,14 @@ fn target_in_maintenance(state: &State, server: &Name) -> Option<Disruption> {
 }
 
 fn graces_of_cluster(state: &State, grace: QuorumGrace) -> Vec<Disruption> {
+    let next = state.cluster_grace_with(grace);
     let warn = |profile @ Profile { name, application, .. }: &Profile| {
-        if state.quorum_grace().is_none() && forgoes_grace(application, grace) {
+        if state.quorum_grace().is_none() && forgoes_grace(application, next) {
             return Some(without_grace(ResourceKind::Profile, name, grace));
         }
         let before = state.grace_of(profile);
         let text = format!("the quorum grace of profile {name} drops from {before} to {grace}");
-        (application.quorum_grace(grace) < before)
+        (application.quorum_grace(next) < before)
             .then(|| warning(resource_name(ResourceKind::Profile, name), Reason::GraceReduced, text))
     };
     deployed(state).filter_map(warn).collect()
@@ -201,13 +203,13 @@ fn lost_grace(state: &State, operation: &Operation) -> Option<Disruption> {
         }
         _ => return None,
     };
-    let grace = state.quorum_grace();
-    let is_new = !before.is_some_and(|before| forgoes_grace(before, grace));
-    (is_new && forgoes_grace(&after, grace)).then(|| without_grace(kind, name, grace))
+    let cluster = state.cluster_grace();
+    let is_new = !before.is_some_and(|before| forgoes_grace(before, cluster));
+    (is_new && forgoes_grace(&after, cluster)).then(|| without_grace(kind, name, cluster.grace))
 }
 
-fn forgoes_grace(application: &Application, of_cluster: QuorumGrace) -> bool {
-    application.recovery.quorum_grace.is_none() && application.quorum_grace(of_cluster) < of_cluster
+fn forgoes_grace(application: &Application, cluster: ClusterGrace) -> bool {
+    application.recovery.quorum_grace.is_none() && application.quorum_grace(cluster) < cluster.grace
 }
 
 fn without_grace(kind: ResourceKind, name: &Name, grace: QuorumGrace) -> Disruption {

@@ -33,7 +33,7 @@ pub fn cluster() -> State {
 
 fn cluster_at(Vocabulary(level): Vocabulary) -> State {
     let mut state = State::default();
-    apply(&mut state, Operation::Finalize { level, luns: Vec::new() });
+    apply(&mut state, Operation::Finalize { level, luns: Vec::new(), quorum_grace: None });
     let rails = |host: u8| RailAddresses { a: [10, 0, 0, host].into(), b: [10, 0, 1, host].into() };
     for (number, director) in (1..).zip(DIRECTORS) {
         let director = Director {
