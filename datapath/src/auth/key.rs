@@ -1,23 +1,24 @@
-//! Keys, and the tags that they make.
+//! Keys, and the ciphers that use them.
 
 use std::cell::RefCell;
 use std::fmt;
 use std::net::IpAddr;
 
-use aegis::aegis128l::Aegis128LMac;
+use aegis::aegis128l::{Aegis128L, Aegis128LMac};
 use ring::{aead, hmac};
 
 pub const TAG_LENGTH: usize = 16;
 
 pub(super) type Tag = [u8; TAG_LENGTH];
 
-/// By which a machine makes its tags. Every machine checks both kinds, so a cluster can change one machine at a time.
+/// What a machine authenticates and encrypts with. Every machine accepts both, so a cluster can change one machine at a
+/// time.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Cipher {
-    /// AEGIS-128L as a MAC.
+    /// AEGIS-128L.
     #[default]
     Aegis,
-    /// AES-128-GCM without plaintext (GMAC, NIST SP 800-38D).
+    /// AES-128-GCM (NIST SP 800-38D).
     AesGcm,
 }
 
@@ -92,11 +93,7 @@ impl TagKey {
     pub fn tag(&self, counter: u64, parts: &[&[u8]]) -> Tag {
         match self {
             Self::Aegis(key) => aegis(key, counter, parts).finalize(),
-            Self::AesGcm(key) => {
-                let tag = joined(parts, |all| key.seal_in_place_separate_tag(nonce(counter), all, &mut []));
-                let tag = tag.expect("a message is far below the limit of GCM");
-                std::array::from_fn(|at| tag.as_ref()[at])
-            }
+            Self::AesGcm(key) => joined(parts, |all| seal(key, counter, all, &mut [])),
         }
     }
 
@@ -104,31 +101,64 @@ impl TagKey {
     pub fn verifies(&self, counter: u64, parts: &[&[u8]], tag: &Tag) -> bool {
         match self {
             Self::Aegis(key) => aegis(key, counter, parts).verify(tag).is_ok(),
-            Self::AesGcm(key) => joined(parts, |all| {
-                key.open_in_place_separate_tag(nonce(counter), all, (*tag).into(), &mut [], 0..).is_ok()
-            }),
+            Self::AesGcm(_) => joined(parts, |all| self.decrypt(counter, all, &mut [], tag)),
+        }
+    }
+
+    /// The tag also covers `head`, which stays readable.
+    pub fn encrypt(&self, counter: u64, head: &[u8], data: &[u8], encrypted: &mut [u8]) -> Tag {
+        match self {
+            Self::Aegis(key) => {
+                let mut encryptor = Aegis128L::new(key, &wide_nonce(counter)).encryptor(head);
+                encryptor.update(data, encrypted);
+                encryptor.finalize()
+            }
+            Self::AesGcm(key) => {
+                encrypted.copy_from_slice(data);
+                seal(key, counter, head, encrypted)
+            }
+        }
+    }
+
+    /// Whether the tag is right. If it is not, the data are destroyed.
+    pub fn decrypt(&self, counter: u64, head: &[u8], data: &mut [u8], tag: &Tag) -> bool {
+        match self {
+            Self::Aegis(key) => Aegis128L::new(key, &wide_nonce(counter)).decrypt_in_place(data, tag, head).is_ok(),
+            Self::AesGcm(key) => {
+                key.open_in_place_separate_tag(nonce(counter), aead::Aad::from(head), (*tag).into(), data, 0..).is_ok()
+            }
         }
     }
 }
 
+fn seal(key: &aead::LessSafeKey, counter: u64, head: &[u8], data: &mut [u8]) -> Tag {
+    let tag = key.seal_in_place_separate_tag(nonce(counter), aead::Aad::from(head), data);
+    let tag = tag.expect("a message is far below the limit of GCM");
+    std::array::from_fn(|at| tag.as_ref()[at])
+}
+
 fn aegis(key: &[u8; 16], counter: u64, parts: &[&[u8]]) -> Aegis128LMac<TAG_LENGTH> {
-    let mut hash = Aegis128LMac::new_with_nonce(key, &u128::from(counter).to_be_bytes());
+    let mut hash = Aegis128LMac::new_with_nonce(key, &wide_nonce(counter));
     parts.iter().for_each(|part| hash.update(part));
     hash
 }
 
+fn wide_nonce(counter: u64) -> [u8; 16] {
+    u128::from(counter).to_be_bytes()
+}
+
 fn nonce(counter: u64) -> aead::Nonce {
-    let bytes = u128::from(counter).to_be_bytes();
+    let bytes = wide_nonce(counter);
     aead::Nonce::assume_unique_for_key(std::array::from_fn(|at| bytes[4 + at]))
 }
 
 /// `ring` takes associated data in one piece.
-fn joined<T>(parts: &[&[u8]], work: impl FnOnce(aead::Aad<&[u8]>) -> T) -> T {
+fn joined<T>(parts: &[&[u8]], work: impl FnOnce(&[u8]) -> T) -> T {
     thread_local!(static JOINED: RefCell<Vec<u8>> = const { RefCell::new(Vec::new()) });
     JOINED.with_borrow_mut(|all| {
         all.clear();
         parts.iter().for_each(|part| all.extend_from_slice(part));
-        work(aead::Aad::from(all))
+        work(all)
     })
 }
 

@@ -1,5 +1,5 @@
-//! Authentication: proof that a message on a rail comes from its peer, unaltered and for the first time. Nothing is
-//! encrypted.
+//! Authentication: proof that a message on a rail comes from its peer, unaltered and for the first time. The data of
+//! command streams are also encrypted.
 //!
 //! ```text
 //!   RailKey, shared by two machines ──derive: from, to, session──▶ key of one direction of one path ──▶ tags

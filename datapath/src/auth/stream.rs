@@ -1,11 +1,12 @@
-//! The authentication tags of a command stream.
+//! The authentication and encryption of a command stream.
 //!
 //! ```text
 //!   server ── magic 4 | nonce 16 | tag 16 ──▶ director      the director says nothing before this tag is right
 //!          ◀─ magic 4 | nonce 16 | tag 16 ──                then each direction has a key of both nonces
 //! ```
 //!
-//! The magic names the server's cipher, and the director follows it. Every message after that has a tag, and its number in the stream is the nonce.
+//! The magic names the server's cipher, and the director follows it. Every message after that has a tag and encrypted
+//! data, and its number in the stream is the nonce.
 //! A message that is altered, repeated, left out or taken from another stream ends the stream.
 //! A stream follows a change of its path's [`RailKeys`], with the same nonces.
 
@@ -28,13 +29,17 @@ const fn magic(cipher: Cipher) -> &'static [u8; 4] {
 
 type Nonce = [u8; 16];
 
+/// The start of each nonce. With a peer of release 0.5, whose nonce is all random, the data are not encrypted. The tag
+/// covers the nonce, so no third party can remove the mark.
+const ENCRYPTS: &[u8] = b"cipher";
+
 /// One end's part of it.
 pub struct Handshake {
     path: Arc<PathAuth>,
     policy: Policy,
     own: IpAddr,
     peer: IpAddr,
-    nonce: Nonce,
+    pub(super) nonce: Nonce,
 }
 
 /// One direction of a stream.
@@ -54,7 +59,9 @@ impl Handshake {
     pub const FIRST_BYTE: u8 = magic(Cipher::Aegis)[0];
 
     pub(super) fn new(path: Arc<PathAuth>, peer: IpAddr) -> Self {
-        Self { policy: path.policy, own: path.own(), path, peer, nonce: rand::random() }
+        let mut nonce: Nonce = rand::random();
+        nonce[..ENCRYPTS.len()].copy_from_slice(ENCRYPTS);
+        Self { policy: path.policy, own: path.own(), path, peer, nonce }
     }
 
     /// Whether this end must send no data apart from the stream, where no tag would cover them.
@@ -76,7 +83,7 @@ impl Handshake {
         [&magic(self.policy.cipher)[..], &self.nonce, &key.tag(0, &[])].concat()
     }
 
-    /// The authentication tags for sending and for receiving. None: the peer does not have the key.
+    /// The directions for sending and for receiving. None: the peer does not have the key.
     pub fn finish(&self, message: &[u8; HANDSHAKE_LENGTH]) -> Option<(StreamAuth, StreamAuth)> {
         let cipher = self.policy.cipher;
         let (nonce, tag) = message.strip_prefix(magic(cipher))?.split_first_chunk::<16>()?;
@@ -101,16 +108,34 @@ impl Handshake {
 }
 
 impl StreamAuth {
-    /// The tag of the next message.
-    pub fn sign(&mut self, head: &[u8], data: &[u8]) -> [u8; TAG_LENGTH] {
+    /// Fills `sent`, which is as long as `data`, with the data of the next message, and returns its tag.
+    pub fn protect(&mut self, head: &[u8], data: &[u8], sent: &mut [u8]) -> [u8; TAG_LENGTH] {
         self.advance();
+        if self.is_encrypted() {
+            return self.keys[0].encrypt(self.counter, head, data, sent);
+        }
+        sent.copy_from_slice(data);
         self.keys[0].tag(self.counter, &[head, data])
     }
 
-    /// Whether this is the next message.
-    pub fn verifies(&mut self, head: &[u8], data: &[u8], tag: &[u8; TAG_LENGTH]) -> bool {
+    /// Whether this is the next message. If so, `data` is now what the sender was given.
+    pub fn open(&mut self, head: &[u8], data: &mut [u8], tag: &[u8; TAG_LENGTH]) -> bool {
         self.advance();
-        self.keys.iter().any(|key| key.verifies(self.counter, &[head, data], tag))
+        if !self.is_encrypted() {
+            return self.keys.iter().any(|key| key.verifies(self.counter, &[head, data], tag));
+        }
+        if let [key] = &self.keys[..] {
+            return key.decrypt(self.counter, head, data, tag);
+        }
+        let received = data.to_vec();
+        self.keys.iter().any(|key| {
+            data.copy_from_slice(&received);
+            key.decrypt(self.counter, head, data, tag)
+        })
+    }
+
+    fn is_encrypted(&self) -> bool {
+        self.nonces.iter().all(|nonce| nonce.starts_with(ENCRYPTS))
     }
 
     fn advance(&mut self) {

@@ -69,6 +69,26 @@ impl Machine {
     }
 }
 
+#[derive(Clone)]
+struct Message {
+    head: &'static [u8],
+    data: Vec<u8>,
+    tag: [u8; TAG_LENGTH],
+}
+
+impl Message {
+    fn sent(sending: &mut StreamAuth, data: &[u8]) -> Self {
+        let mut sent = vec![0; data.len()];
+        let tag = sending.protect(b"head", data, &mut sent);
+        Self { head: b"head", data: sent, tag }
+    }
+
+    fn opened(&self, receiving: &mut StreamAuth) -> Option<Vec<u8>> {
+        let mut data = self.data.clone();
+        receiving.open(self.head, &mut data, &self.tag).then_some(data)
+    }
+}
+
 #[test]
 fn of_a_million_recorded_messages_repeated_cut_altered_or_sent_from_elsewhere_none_is_taken() {
     none_is_taken(Cipher::Aegis, 1_000_000);
@@ -184,18 +204,39 @@ fn a_stream_takes_each_message_once_unaltered_and_in_its_place() {
     let (first, answer) = (begin(&server, &director), begin(&director, &server));
     let opening = first.message().try_into().unwrap();
     let (mut sending, _) = first.finish(&answer.message().try_into().unwrap()).unwrap();
-    let tags = [sending.sign(b"head", b"one"), sending.sign(b"head", b"two")];
-    let takes = |end: &Handshake, messages: &[(&[u8], &[u8], usize)]| {
+    let [one, two] = [b"one", b"two"].map(|data| Message::sent(&mut sending, data));
+    let takes = |end: &Handshake, messages: &[&Message]| {
         let (_, mut receiving) = end.finish(&opening).unwrap();
-        messages.iter().all(|&(head, data, tag)| receiving.verifies(head, data, &tags[tag]))
+        messages.iter().all(|message| message.opened(&mut receiving).is_some())
     };
-    assert!(takes(&answer, &[(b"head", b"one", 0), (b"head", b"two", 1)]));
-    assert!(!takes(&answer, &[(b"head", b"one", 0), (b"head", b"one", 0)]), "repeated");
-    assert!(!takes(&answer, &[(b"head", b"two", 1)]), "left out");
-    assert!(!takes(&answer, &[(b"heat", b"one", 0)]) && !takes(&answer, &[(b"head", b"on", 0)]), "altered");
-    assert!(!takes(&begin(&director, &server), &[(b"head", b"one", 0)]), "recorded");
+    assert!(takes(&answer, &[&one, &two]));
+    assert!(!takes(&answer, &[&one, &one]), "repeated");
+    assert!(!takes(&answer, &[&two]), "left out");
+    assert!(!takes(&answer, &[&Message { head: b"heat", ..one.clone() }]), "altered");
+    assert!(!takes(&answer, &[&Message { data: one.data[..2].to_vec(), ..one.clone() }]), "cut");
+    assert!(!takes(&begin(&director, &server), &[&one]), "recorded");
     assert!(first.finish(&opening).is_none(), "sent back");
     assert!(begin(&Machine::start(2, Demands::Control, &[(1, 8)]), &server).finish(&opening).is_none(), "another key");
+}
+
+#[test]
+fn the_data_of_a_stream_are_encrypted_unless_one_end_runs_release_0_5() {
+    const SECRET: &[u8] = b"the contents of a file, longer than one block of either cipher";
+    for cipher in [Cipher::Aegis, Cipher::AesGcm] {
+        for old_end in [None, Some(0), Some(1)] {
+            let machine = |own, peer| Machine::with(own, Policy { demands: Demands::Control, cipher }, &[(peer, 7)]);
+            let begin = |own, peer| machine(own, peer).keyring.handshake(machine(peer, own).address).unwrap();
+            let mut ends = [begin(1, 2), begin(2, 1)];
+            if let Some(end) = old_end {
+                ends[end].nonce = rand::random();
+            }
+            let (mut sending, _) = ends[0].finish(&ends[1].message().try_into().unwrap()).unwrap();
+            let (_, mut receiving) = ends[1].finish(&ends[0].message().try_into().unwrap()).unwrap();
+            let message = Message::sent(&mut sending, SECRET);
+            assert_eq!(message.data == SECRET, old_end.is_some(), "{cipher:?}, {old_end:?}");
+            assert_eq!(message.opened(&mut receiving).unwrap(), SECRET);
+        }
+    }
 }
 
 #[test]
@@ -228,7 +269,7 @@ fn a_change_of_the_key_loses_no_message_and_then_excludes_the_old_key() {
                 assert_eq!(to.take(from.address, &from.records(to, false).unwrap(), false), Ok(Proof::Trusted));
                 assert_eq!(from.greet(to), Ok(Proof::Trusted));
             }
-            assert!(receiving.verifies(b"head", b"data", &sending.sign(b"head", b"data")));
+            assert_eq!(Message::sent(&mut sending, b"data").opened(&mut receiving).unwrap(), b"data");
         }
     }
 
@@ -250,5 +291,5 @@ fn a_session_that_still_uses_the_retired_key_ends() {
         director.keyring.set(rails(2), [(rails(1), keys)]);
     }
     assert!(director.take(thief.address, &thief.records(&director, false).unwrap(), false).is_err());
-    assert!(!receiving.verifies(b"head", b"data", &sending.sign(b"head", b"data")));
+    assert_eq!(Message::sent(&mut sending, b"data").opened(&mut receiving), None);
 }

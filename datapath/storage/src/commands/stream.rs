@@ -8,7 +8,8 @@
 //! Data is never gathered: it is written in place, and read into its own buffer, which the receiver passes on. Only
 //! data that arrives in the same read as its head, at most [`ROOM`] bytes, is copied once. The parcel after a
 //! [`Place`](twinrail_proto::rail::command::Place) comes without its data. In an authenticated stream a tag follows
-//! each head; it covers the head and the data in the stream.
+//! each head; it covers the head and the data in the stream. The data are then encrypted into a second buffer, because
+//! the sender may have to repeat them, and decrypted in place.
 
 use std::collections::VecDeque;
 use std::io::{self, IoSlice, IoSliceMut, Read, Write};
@@ -87,12 +88,12 @@ impl Inbox {
         if self.awaited.is_none() {
             self.awaited = self.begin()?;
         }
-        let Some(Awaited { head, data, filled }) = self.awaited.take_if(|it| it.filled == it.data.len()) else {
+        let Some(Awaited { head, mut data, filled }) = self.awaited.take_if(|it| it.filled == it.data.len()) else {
             return Ok(None);
         };
-        let data = data.finish(filled);
-        match self.auth.as_mut().is_none_or(|it| it.verifies(&self.authenticated.0, &data, &self.authenticated.1)) {
-            true => Ok(Some(Parcel { head, data })),
+        let (head_bytes, tag) = &self.authenticated;
+        match self.auth.as_mut().is_none_or(|auth| auth.open(head_bytes, data.bytes(), tag)) {
+            true => Ok(Some(Parcel { head, data: data.finish(filled) })),
             false => Err(CommandError::Forged),
         }
     }
@@ -151,11 +152,13 @@ pub struct Outbox {
 }
 
 impl Outbox {
-    pub fn push(&mut self, parcel: Parcel) {
+    pub fn push(&mut self, mut parcel: Parcel) {
         let mut head = parcel.head.encode();
         if let Some(auth) = &mut self.auth {
-            let tag = auth.sign(&head, &parcel.data);
+            let mut sent = Buffer::new(parcel.data.len());
+            let tag = auth.protect(&head, &parcel.data, sent.bytes());
             head.extend(tag);
+            parcel.data = sent.finish(parcel.data.len());
         }
         self.pieces.push_back(head.into());
         if !parcel.data.is_empty() {

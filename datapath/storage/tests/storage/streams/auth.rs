@@ -45,6 +45,7 @@ fn writes(auth: StreamAuth, count: u64) -> Vec<Vec<u8>> {
         let mut bytes = Vec::new();
         outbox.push(Parcel { head: Head::of_connection(Body::Command(command)), data: vec![number as u8; 64].into() });
         outbox.flush(&mut bytes).expect("written");
+        assert!(!bytes.ends_with(&[number as u8; 16]), "the data are readable");
         bytes
     };
     (1..=count).map(write).collect()
