@@ -1,9 +1,9 @@
 //! The permit: the time for which a server may run a protected service without contact to a director that has a lease.
 //!
 //! ```text
-//!   agent      asks ├──────────── runs ────────────┤ stop ├ kill ├ watchdog
-//!                   0                             60 %   80 %   90 %
-//!   director     grants ├───────────────────────────────────────────────┤ 100 %: a spare may start
+//!   agent      asks ├──────────── runs ────────────┤ stop ├ kill ├ device daemon's kill ├ watchdog
+//!                   0                             60 %   80 %   85 %                   90 %
+//!   director     grants ├──────────────────────────────────────────────────────────────────────┤ 100 %: a spare may start
 //! ```
 //!
 //! * The agent counts from its request, and the directors count from the grant. A delay only shortens the permit.
@@ -50,6 +50,11 @@ impl Permit {
     /// When the agent kills the service.
     pub fn kill_at(self) -> Moment {
         self.asked_at + self.duration * 8 / 10
+    }
+
+    /// When the device daemon kills the service, in case the agent has not.
+    pub fn daemon_kills_at(self) -> Moment {
+        self.asked_at + self.duration * 85 / 100
     }
 
     /// When the watchdog resets a server on which the service may still be running.

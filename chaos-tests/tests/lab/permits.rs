@@ -24,6 +24,7 @@ fn a_protected_service_runs_on_one_server_at_a_time() -> Result<()> {
         cli.run("profile deploy shop --server s1")?;
         an_election_and_a_new_agent_restart_nothing(lab, cli, &site)?;
         it_waits_for_a_quorum_and_returns_by_itself(lab, &site)?;
+        the_device_daemon_kills_it_while_the_agent_hangs(lab, &site)?;
         it_is_killed_before_a_spare_starts(lab, cli, &site)?;
         a_service_that_cannot_be_killed_is_reported(lab, cli, &site)
     })
@@ -57,6 +58,14 @@ fn it_waits_for_a_quorum_and_returns_by_itself(lab: &mut Lab, site: &Site) -> Re
     site.wait_for_starts(lab, &["s1", "s1"])
 }
 
+fn the_device_daemon_kills_it_while_the_agent_hangs(lab: &mut Lab, site: &Site) -> Result<()> {
+    wait_until(WITHIN, "the service to listen", || listens(lab, "s1"))?;
+    lab.pause("s1")?;
+    wait_until(WITHIN, "the service to be killed", || Ok(!listens(lab, "s1")?))?;
+    lab.resume("s1")?;
+    site.wait_for_starts(lab, &["s1", "s1", "s1"])
+}
+
 /// The operator forces the move at once, so only the permit keeps the spare waiting.
 fn it_is_killed_before_a_spare_starts(lab: &Lab, cli: &Cli, site: &Site) -> Result<()> {
     let hold = lab.run_dir().join("s1/hold-stop");
@@ -69,7 +78,7 @@ fn it_is_killed_before_a_spare_starts(lab: &Lab, cli: &Cli, site: &Site) -> Resu
         moved.join().expect("the command does not panic")
     })?;
     std::fs::remove_file(hold)?;
-    site.wait_for_starts(lab, &["s1", "s1", "s2"])?;
+    site.wait_for_starts(lab, &["s1", "s1", "s1", "s2"])?;
     lab.reconnect("s1")?;
     is_gone_from(lab, site, "s1")
 }

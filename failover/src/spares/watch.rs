@@ -51,6 +51,12 @@ pub struct Signs {
 }
 
 impl Signs {
+    /// For a server whose protected profiles all need a [permit](crate::permit). Without an agent, their services have
+    /// been killed, so its traffic is no reason to leave them there.
+    pub fn with_permits(self) -> Self {
+        if self.goodbye || self.refused.is_some() { Self { traffic: None, ..self } } else { self }
+    }
+
     /// Since when the agent's socket may have been open without an answer.
     fn mute_since(&self) -> Option<Moment> {
         self.heard.max(self.refused)
@@ -85,9 +91,13 @@ impl Wait {
         let cause = match self {
             Self::Quorum => "the directors have no quorum, or have only just regained it",
             Self::OrderlyStop => {
-                "its agent stopped in order, as for a reboot. It is replaced after 5 minutes without traffic"
+                "its agent stopped in order, as for a reboot. It is replaced after 5 minutes, unless a protected profile \
+                 without a service has traffic"
             }
-            Self::NoAgent => "it is running without its agent. It is replaced after 5 minutes without traffic",
+            Self::NoAgent => {
+                "it is running without its agent. It is replaced after 5 minutes, unless a protected profile without a \
+                 service has traffic"
+            }
             Self::Unseen => {
                 "it has not been seen since the directors started or regained their quorum, and gets 5 minutes to boot"
             }

@@ -6,8 +6,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use twinrail_failover::Moment;
 use twinrail_failover::spares::{Agents, Decision, Fleet, Report, Signs, Watch, agree, is_protected};
+use twinrail_failover::{Moment, permit};
 use twinrail_proto::domain::{AdapterId, MoveProblem, MoveState, Name, Profile, ProfileMove, Revision};
 use twinrail_raft_store::state::{MoveStep, Operation, State};
 
@@ -54,6 +54,8 @@ struct Traffic {
     counters: BTreeMap<AdapterId, Option<u64>>,
     /// When a counter last grew.
     grew: Option<Moment>,
+    /// Each of its protected profiles needs a permit.
+    has_only_permits: bool,
 }
 
 /// The servers that the cluster has lost, and what else a plan for their profiles needs.
@@ -187,6 +189,9 @@ impl Spares {
         for server in servers {
             self.protected.entry(server.clone()).or_insert(Traffic { observed_since: now, ..Traffic::default() });
         }
+        for (server, traffic) in &mut self.protected {
+            traffic.has_only_permits = state.profiles_on(server).filter(|it| is_protected(it)).all(permit::is_needed);
+        }
         self.stayed = protected.filter(|it| stay_of(it).is_some()).map(|it| it.name.clone()).collect();
         self.outdated.retain(|profile, _| self.stayed.contains(profile));
     }
@@ -220,7 +225,8 @@ impl Spares {
         }
         let hellos = self.hellos.get(server).copied().unwrap_or_default();
         let Some(traffic) = self.protected.get(server) else { return hellos };
-        Signs { traffic: traffic.grew, observed_since: Some(traffic.observed_since), ..hellos }
+        let signs = Signs { traffic: traffic.grew, observed_since: Some(traffic.observed_since), ..hellos };
+        if traffic.has_only_permits { signs.with_permits() } else { signs }
     }
 }
 

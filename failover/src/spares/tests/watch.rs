@@ -21,10 +21,12 @@ enum Fault {
     NoQuorum(Range<u64>),
     /// The kernels of silent servers keep sending frames.
     Traffic,
+    /// Each protected profile has a service.
+    Permits,
     /// No profile asks for a spare.
     Unprotected(Range<u64>),
 }
-use Fault::{Goodbye, NoQuorum, Off, Refuses, Traffic, Unprotected};
+use Fault::{Goodbye, NoQuorum, Off, Permits, Refuses, Traffic, Unprotected};
 
 /// The changes of the verdict about s1, each with its time.
 fn timeline(faults: &[Fault]) -> String {
@@ -42,6 +44,9 @@ fn timeline(faults: &[Fault]) -> String {
             signs.goodbye = is_off && any(&|it| matches!(it, Goodbye));
             let is_unprotected = any(&|it| matches!(it, Unprotected(time) if time.contains(&second)));
             signs.observed_since = (!is_unprotected).then(|| signs.observed_since.unwrap_or(now));
+            if any(&|it| matches!(it, Permits)) {
+                *signs = signs.with_permits();
+            }
         }
         if !any(&|it| matches!(it, NoQuorum(time) if time.contains(&second))) {
             watch.on_quorum(now);
@@ -73,6 +78,8 @@ fn s1() -> Fault {
 fn a_single_server_is_lost_after_the_wait_that_its_last_signs_call_for() {
     for (case, faults, expected) in [
         ("power loss", &[s1()][..], "110 lost"),
+        ("no agent, and clients call the killed service", &[s1(), Refuses(101..END), Traffic, Permits], "410 lost"),
+        ("a hang with a service", &[s1(), Traffic, Permits], "160 lost"),
         ("a short outage", &[Off(1..=1, 101..110)], ""),
         ("it returns", &[Off(1..=1, 101..120)], "110 lost, 120 -"),
         ("orderly stop", &[s1(), Goodbye], "410 lost"),

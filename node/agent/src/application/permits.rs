@@ -1,6 +1,7 @@
 //! This server's [permits](twinrail_failover::permit) to run protected services.
 //!
-//! The permits of running services are also kept in `run_dir`, so a new agent enforces the deadlines of the previous one.
+//! The permits of running services are also kept in `run_dir`, so the device daemon and a new agent enforce the same
+//! deadlines.
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;
@@ -72,19 +73,27 @@ pub fn first_to_end(entries: &Entries) -> Option<Permit> {
     entries.values().filter(|entry| entry.in_use).map(Entry::permit).min_by_key(|permit| permit.reset_at())
 }
 
+/// The permits under which services may be running, as an agent has last saved them.
+pub fn saved(directory: &Path) -> impl Iterator<Item = (Name, Permit)> + use<> {
+    read(directory).into_iter().map(|(profile, entry)| (profile, entry.permit()))
+}
+
+fn read(directory: &Path) -> Entries {
+    serde_json::from_slice(&std::fs::read(directory.join(FILE)).unwrap_or_default()).unwrap_or_default()
+}
+
 impl Permits {
-    /// Reads the permits of the previous agent for these profiles. If one ended while no agent was running, its
-    /// service has already outlived it, and gets one chance to renew it.
+    /// Reads the permits of the previous agent for these profiles.
     pub fn load(directory: &Path, profiles: &[Name], now: Moment) -> Self {
         let file = directory.join(FILE);
-        let text = std::fs::read(&file).unwrap_or_default();
-        let mut entries: Entries = serde_json::from_slice(&text).unwrap_or_default();
+        let mut entries = read(directory);
         entries.retain(|profile, _| profiles.contains(profile));
-        for entry in entries.values_mut() {
-            let permit = entry.permit();
-            if now < permit.asked_at || now >= permit.kill_at() && !entry.is_provisional {
-                *entry = Entry::provisional(entry.bound_since, now);
-            }
+        // Such a time is from an earlier boot.
+        for entry in entries.values_mut().filter(|entry| now < entry.permit().asked_at) {
+            *entry = Entry::provisional(entry.bound_since, now);
+        }
+        if entries.is_empty() {
+            _ = std::fs::remove_file(&file);
         }
         let permits = Self {
             file,
@@ -213,7 +222,7 @@ impl Permits {
         });
     }
 
-    /// After a failure, the next agent finds an older permit, which is safe.
+    /// An outdated file would make the device daemon kill a service that has a permit.
     fn save(&self, entries: &Entries) {
         let text = serde_json::to_vec(entries).expect("all keys are names");
         let new = self.file.with_extension("state-new");
@@ -221,6 +230,7 @@ impl Permits {
             self.file.parent().map_or(Ok(()), std::fs::create_dir_all).and_then(|()| std::fs::write(&new, text));
         if let Err(error) = saved.and_then(|()| std::fs::rename(&new, &self.file)) {
             tracing::debug!(file = ?self.file, %error, "cannot save the permits");
+            _ = std::fs::remove_file(&self.file);
         }
     }
 }
@@ -261,13 +271,14 @@ mod tests {
     }
 
     #[test]
-    fn restarts_of_the_agent_extend_a_permit_at_most_once() {
+    fn a_restart_of_the_agent_does_not_extend_a_permit() {
         let directory = tempfile::tempdir().unwrap();
         let (_, asked_at) = running(directory.path());
         let kill_at_after_restart = |seconds: u32| {
             let permits = Permits::load(directory.path(), &[shop()], asked_at + seconds * SECOND);
             permits.in_use(&shop()).unwrap().kill_at().since(asked_at).as_secs()
         };
-        assert_eq!([3, 7, 30, 33, 60].map(kill_at_after_restart), [8, 8, 34, 34, 34]);
+        assert_eq!([3, 7, 30, 33, 60].map(kill_at_after_restart), [8; 5]);
+        assert_eq!(saved(directory.path()).map(|(_, permit)| permit.asked_at).collect::<Vec<_>>(), [asked_at]);
     }
 }

@@ -13,12 +13,14 @@ use tokio::time::{sleep, timeout};
 use twinrail_common::config::ServerConfig;
 use twinrail_common::process::systemd::lasting_name;
 use twinrail_datapath::edge::tap::OpenTaps;
+use twinrail_failover::permit::RENEW_EVERY;
 use twinrail_proto::grpc::internal::v1::{HolderGreeting, HolderOrder, HolderReport};
 
 use super::channels::Channels;
 use super::flush::flush_disks;
 use super::settings;
 use super::socket::{ANSWERS_WITHIN, Address, Connection};
+use crate::application::PermitGuard;
 use crate::vhba::{self, Common};
 
 /// While a daemon starts, or has not noticed yet that the former agent is gone.
@@ -47,8 +49,8 @@ pub struct Held {
     pub unflushed: Vec<String>,
 }
 
-/// Keeps a daemon for as long as there are vHBAs or TAP devices. Returns when none runs, and none is wanted or can be
-/// had.
+/// Keeps a daemon for as long as there are vHBAs, TAP devices or permits. Returns when none runs, and none is wanted or
+/// can be had.
 pub(super) async fn keep(
     launch: &Launch,
     common: &Common,
@@ -106,6 +108,7 @@ pub(super) async fn keep(
                     if common.memory.read_all().is_empty() {
                         tokio::select! {
                             () = wait_for_a_vhba(channels) => {}
+                            () = wait_for_a_permit(PermitGuard::new(&launch.config, &common.machine_id)) => {}
                             true = async { taps.wait_for(|it| !it.is_empty()).await.is_ok() } => {}
                         }
                     }
@@ -244,6 +247,12 @@ async fn wait_for_a_vhba(channels: &mut Channels) {
     while order.vhbas.is_empty() {
         channels.report(HolderReport { order: order.number, ..HolderReport::default() });
         order = channels.next_order().await;
+    }
+}
+
+async fn wait_for_a_permit(guard: PermitGuard) {
+    while !guard.is_needed() {
+        sleep(RENEW_EVERY).await;
     }
 }
 

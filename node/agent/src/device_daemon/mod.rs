@@ -9,8 +9,9 @@
 //!
 //! * **The agent decides, the daemon carries.** Without an agent it keeps each vHBA's last home. Directors refuse an
 //!   old epoch from it as from anybody.
-//! * **It runs only where there are vHBAs or TAP devices.** The agent starts it for the first one, and it ends when it
-//!   has neither one of them nor an agent.
+//! * **It kills a protected service whose permit has ended**, in case the agent hangs.
+//! * **It runs only where there are vHBAs, TAP devices or permits.** The agent starts it for the first one, and it ends
+//!   when it has neither one of them nor an agent.
 //! * Where no second process is wanted or can be had, `hold` runs in the agent.
 
 mod channels;

@@ -19,6 +19,7 @@ use super::hold::hold;
 use super::socket::{Address, Connection, accept};
 use super::taps;
 use crate::AgentError;
+use crate::application::PermitGuard;
 use crate::state_dir::machine_id;
 use crate::vhba::Common;
 
@@ -50,6 +51,7 @@ pub fn run_device_daemon(config: ServerConfig, text: String) -> LocalBoxFuture<'
         let (stored, taps) = watch::channel(OpenTaps::new());
         let ((orders, ordered), (reported, reports)) = (watch::channel(<_>::default()), watch::channel(<_>::default()));
         let machine_id = common.machine_id.clone();
+        let guard = PermitGuard::new(&config, &machine_id);
         let greeting = HolderGreeting { configuration: text, machine_id, follows_rails: true, ..<_>::default() };
         let mut process = Process { listener, greeting, orders, reports, taps };
         tracing::info!(pid = std::process::id(), "device daemon started");
@@ -57,7 +59,8 @@ pub fn run_device_daemon(config: ServerConfig, text: String) -> LocalBoxFuture<'
         let _stopper = tokio::select! {
             () = hold(common, Channels { orders: ordered, reports: reported, news: <_>::default() }) => None,
             never = taps::store(for_taps, stored) => match never {},
-            stopper = process.serve(&config) => stopper,
+            never = guard.enforce() => match never {},
+            stopper = process.serve(&config, &guard) => stopper,
             _ = signals::stop_requested() => None,
         };
         drop(process);
@@ -77,7 +80,7 @@ fn avoid_oom_killer(config: &ServerConfig) {
 
 impl Process {
     /// Serves one agent after the other. Returns the connection that has asked it to stop.
-    async fn serve(&mut self, config: &ServerConfig) -> Option<Connection> {
+    async fn serve(&mut self, config: &ServerConfig, guard: &PermitGuard) -> Option<Connection> {
         let folder = || config.state_dir.metadata().map(|it| (it.dev(), it.ino())).ok();
         let (own_folder, mut patience) = (folder(), FIRST_AGENT_WITHIN);
         loop {
@@ -90,7 +93,7 @@ impl Process {
                 }
             }
             // No agent can come for a state directory that was removed or replaced.
-            if self.vhbas() + self.vnics() == 0 || folder() != own_folder {
+            if self.vhbas() + self.vnics() == 0 && !guard.is_needed() || folder() != own_folder {
                 return None;
             }
             patience = LOOK_EVERY;
