@@ -1,8 +1,9 @@
 /* A machine whose wall clock jumps and whose disk fails: preloaded into a program, it does what a file says at every moment.
  *
- * SICK_MACHINE_CONTROL  that file: two 64-bit numbers in the machine's order of octets
+ * SICK_MACHINE_CONTROL  that file: three 64-bit numbers in the machine's order of octets
  *   first   nanoseconds that are added to CLOCK_REALTIME
  *   second  the error number with which fsync, fdatasync and sync_file_range end without doing anything; 0: they work
+ *   third   the milliseconds for which these wait first; a call that waits follows a change
  *
  * The monotonic clock is left alone: Linux lets nobody set it.
  */
@@ -28,7 +29,7 @@ __attribute__((constructor)) static void start(void)
 {
     const char *path = getenv("SICK_MACHINE_CONTROL");
     int fd = path ? open(path, O_RDONLY | O_CLOEXEC) : -1;
-    void *map = fd < 0 ? MAP_FAILED : mmap(NULL, 2 * sizeof *control, PROT_READ, MAP_SHARED, fd, 0);
+    void *map = fd < 0 ? MAP_FAILED : mmap(NULL, 3 * sizeof *control, PROT_READ, MAP_SHARED, fd, 0);
     if (map == MAP_FAILED) {
         fprintf(stderr, "sick machine: SICK_MACHINE_CONTROL is not a file that can be read\n");
         exit(2);
@@ -83,6 +84,8 @@ time_t time(time_t *place)
 
 static int fails(void)
 {
+    for (int64_t waited = 0; control && waited < control[2]; waited++)
+        usleep(1000);
     if (!control || control[1] == 0)
         return 0;
     errno = (int)control[1];

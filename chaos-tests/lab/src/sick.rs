@@ -6,6 +6,7 @@
 use std::fs::File;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use anyhow::{Context, Result};
 
@@ -32,15 +33,21 @@ impl SickMachine {
         self.write(1, INPUT_OUTPUT_ERROR)
     }
 
+    /// Each `fsync` takes at least this long, unless the disk is mended first.
+    pub fn slow_disk(&self, delay: Duration) -> Result<()> {
+        self.write(2, delay.as_millis().try_into()?)
+    }
+
     pub fn mend_disk(&self) -> Result<()> {
-        self.write(1, 0)
+        self.write(1, 0)?;
+        self.write(2, 0)
     }
 
     fn well(path: &Path) -> Result<Self> {
         let control = File::create(path).with_context(|| format!("could not create {}", path.display()))?;
         let machine = Self { control };
         machine.write(0, 0)?;
-        machine.write(1, 0)?;
+        machine.mend_disk()?;
         Ok(machine)
     }
 
@@ -91,5 +98,7 @@ mod tests {
         assert!(format!("{:#}", run(&["sync", file]).unwrap_err()).contains("Input/output error"));
         machine.mend_disk().unwrap();
         assert!(run(&["sync", file]).is_ok());
+        machine.slow_disk(Duration::from_secs(60)).unwrap();
+        assert!(run(&["timeout", "0.2", "sync", file]).is_err());
     }
 }

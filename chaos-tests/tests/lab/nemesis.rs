@@ -20,6 +20,7 @@ const SCHEDULE: &str = "
     agent-kill          hold=400ms
     disk-full           hold=400ms
     fsync-error         hold=1200ms
+    fsync-stall         target=leader    hold=3500ms
     drain               target=home      hold=300ms
 ";
 

@@ -2,6 +2,7 @@
 
 use std::fs::File;
 use std::io::{ErrorKind, Write};
+use std::time::Duration;
 
 use anyhow::Context;
 use twinrail_lab::cluster::ELECTS_WITHIN;
@@ -14,6 +15,9 @@ use crate::nemesis::world::{SMALL_DISK, SPARE_SERVER};
 
 /// In seconds: small and large, ahead and back, and a day.
 const JUMPS: [i64; 6] = [1, -1, 90, -90, -3_600, 86_400];
+/// Longer than any fault lasts.
+const STALL: Duration = Duration::from_secs(3_600);
+const SLOW_MS: [u64; 3] = [100, 500, 2_000];
 /// Beside the director's store.
 const FILLER: &str = "filler";
 const PIECE: usize = 1 << 20;
@@ -81,6 +85,28 @@ pub const FSYNC_ERROR: Fault = Fault {
         world.sick(&struck.subject)?.mend_disk()?;
         world.revive_if_stopping(&struck.subject)
     },
+};
+
+pub const FSYNC_STALL: Fault = Fault {
+    name: "fsync-stall",
+    means: "fsync hangs on all directors but one, so nothing is committed; traffic must continue",
+    inflict: |world, step| {
+        let stalled = world.others(&world.target(step)?);
+        stalled.iter().try_for_each(|director| world.sick(director)?.slow_disk(STALL))?;
+        Ok(Struck::seen(stalled.join(" and "), Interruption::Planned))
+    },
+    heal: |world, _, _| world.sick.values().try_for_each(|machine| machine.mend_disk()),
+};
+
+pub const FSYNC_SLOW: Fault = Fault {
+    name: "fsync-slow",
+    means: "each fsync takes up to two seconds on all directors",
+    inflict: |world, step| {
+        let delay = Duration::from_millis(*pick(&SLOW_MS, step.draw)?);
+        world.sick.values().try_for_each(|machine| machine.slow_disk(delay))?;
+        Ok(Struck::seen(format!("all directors by {delay:?}"), Interruption::Planned))
+    },
+    ..FSYNC_STALL
 };
 
 pub const AGENT_KILL: Fault = Fault {

@@ -86,7 +86,7 @@ impl fmt::Debug for Fault {
 }
 
 /// The schedule of a seed depends on this order.
-pub const ALL: [Fault; 41] = [
+pub const ALL: [Fault; 43] = [
     processes::KILL,
     processes::POWER_CUT,
     processes::POWER_CUT_ALL,
@@ -128,6 +128,8 @@ pub const ALL: [Fault; 41] = [
     outages::LUN_MISSING,
     paths::BAD_RAIL,
     paths::BAD_UPLINK,
+    machines::FSYNC_STALL,
+    machines::FSYNC_SLOW,
 ];
 
 /// Added to the random duration of a generated step.
