@@ -45,6 +45,7 @@ enum cause {
 	NOT_A_PEER,
 	ACCESS_LIST,
 	UNPARSABLE,
+	FOREIGN_ADDRESS,
 	CAUSES,
 };
 
@@ -52,7 +53,9 @@ enum cause {
 struct cell {
 	volatile __u64 control[8];
 	__u64 frames[2], octets[2];
-	__u64 fragmented, unused[3];
+	__u64 fragmented;
+	// The last address that the vNIC was not allowed to claim, and when.
+	__u64 claimed[2], claimed_at;
 	__u64 drops[24];
 };
 static_assert(CAUSES <= 24, "a cell has no counter for a cause");

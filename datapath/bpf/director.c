@@ -9,6 +9,8 @@
 
 #include "filter.h"
 
+#include "claims.h"
+
 // The control words of a vNIC: see src/director/following.rs. FOLLOWING is what its server said last. It has the rails,
 // CHOSEN and the epoch; 0: the server has not said that it uses the tunnel. LEFT_IN is the epoch of its farewell.
 enum { FOLLOWING, LAST_CHOICE, LEFT_IN, SERVER_LEASE_END };
@@ -402,6 +404,9 @@ SEC("classifier") int from_tunnel(struct __sk_buff *skb)
 	follow(&it, epoch);
 	if (is_filtered(skb, &it, FROM_SERVER))
 		return TC_ACT_SHOT;
+	bool may_announce = ethernet.h_proto == bpf_htons(ETH_P_ARP) || ethernet.h_proto == bpf_htons(ETH_P_IPV6);
+	if (may_announce && claims_foreign_address(skb, it.slot, it.vnic->port, vlan_of(skb) ?: it.vnic->vlan))
+		return drop(it.cell, FOREIGN_ADDRESS);
 	count(it.cell, FROM_SERVER, frame_length(skb));
 	if (!tag_for_lan(skb, it.vnic, TAG_PRIORITY(it.cell->control[QOS])))
 		return drop(it.cell, WRONG_VLAN);

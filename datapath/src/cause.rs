@@ -66,6 +66,8 @@ causes! {
     WrongVlan => "wrong_vlan",
     /// The source IP address is not one that the adapter may use.
     WrongAddress => "wrong_address",
+    /// It claims an IP address that the cluster gave to another vNIC.
+    ForeignAddress => "foreign_address",
     /// Only a router or a DHCP server may send it.
     RouterMessage => "router_message",
     /// The adapter is isolated, and the other end is not one of its peers.

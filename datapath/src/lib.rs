@@ -86,7 +86,10 @@ pub use counters::{AdapterCounters, Counters, Traffic};
 pub use deadlines::Deadlines;
 #[cfg(feature = "testing")]
 pub use director::SteppedDirector;
-pub use director::{Carry, DirectorAdapter, DirectorDatapath, DirectorTable, LONGEST_HOLD, LanPort, PortCondition};
+pub use director::{
+    Carry, DirectorAdapter, DirectorDatapath, DirectorTable, LONGEST_HOLD, LanPort, OwnedAddress, PortCondition,
+    RefusedClaim,
+};
 pub use edge::kernel::{mac_of, port_state};
 pub use error::{EdgeError, KernelError, Problem, PublishReport, StartError};
 pub use event::{Event, Events};
@@ -112,8 +115,8 @@ pub use server::{Carried, ServerAdapter, ServerDatapath, ServerTable};
 pub use tempo::Tempo;
 pub use twinrail_datapath_sys::{
     InterfaceAddress, LinkTraffic, Notifications, WatchdogDevice, begin_connection, device_of_address,
-    discard_on_close, interface_addresses, interface_index, link_traffic, listen_on_rail, load_kernel,
-    mark_control_stream, monotonic_ns, mtu_of_address, remove_moved_links, reset_inherited_settings,
+    discard_on_close, interface_addresses, interface_index, link_traffic, listen_on_rail, load_kernel, mark_control,
+    mark_control_stream, monotonic_ns, mtu_of_address, passed_listener, remove_moved_links, reset_inherited_settings,
 };
 pub use waiter::{Bell, Waiter};
 pub use way::{Detour, detour, is_address_missing};

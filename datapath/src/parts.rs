@@ -1,7 +1,7 @@
 //! The parts that the engines of directors and servers are both made of, whether threads or a simulation run them.
 
 use std::path::Path;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 
 use twinrail_proto::rail::{ClusterTag, Header, Incarnation, Kind};
 
@@ -13,7 +13,7 @@ use crate::config::{DatapathChoice, RailsConfig, Role};
 use crate::counters::MachineTally;
 use crate::error::StartError;
 use crate::event::Events;
-use crate::kernel::{Cells, DatapathKind, KernelDatapath};
+use crate::kernel::{Cells, DatapathKind, KernelDatapath, keep_firewall};
 use crate::learned::Learned;
 use crate::outbox::Outbox;
 use crate::periodic::Periodic;
@@ -55,6 +55,8 @@ pub(crate) struct Shared {
     pub grants: Arc<OwnGrants>,
     /// None: the machine is simulated, or shares its rails' devices with others.
     _neighbour_retry: Option<Periodic>,
+    /// None: the same, or its rails are on loopback addresses.
+    pub firewall: Mutex<Option<Periodic>>,
 }
 
 impl Parts {
@@ -73,6 +75,10 @@ impl Parts {
         }
         shared.recorder = recorder.map(Recorder::open).transpose()?.map(Arc::new);
         shared.kernel = start_kernel(role, config, shared.recorder.as_deref())?;
+        if shared.beacon_source.is_none() && !config.addresses.a.is_loopback() {
+            let firewall = keep_firewall(role, config.addresses, shared.kernel.is_ok()).map_err(StartError::wait)?;
+            shared.firewall = Mutex::new(Some(firewall));
+        }
         // The eBPF loader has parsed and freed the kernel's type information, some 20 MB.
         twinrail_datapath_sys::release_free_memory();
         if let Ok(kernel) = &shared.kernel {
@@ -151,6 +157,7 @@ impl Shared {
             rdma: config.kinds.each_ref().map(RailKind::sends_frames_by_rdma),
             grants: Arc::default(),
             _neighbour_retry: None,
+            firewall: Mutex::default(),
         }
     }
 }

@@ -55,8 +55,7 @@ fi
 
 %preun director
 if [ "$1" = 0 ] && [ -d /run/systemd/system ]; then
-    systemctl stop twinrail-backup.service
-    systemctl disable --now twinrail-backup.timer twinrail-director.service twinrail-namespace.service || :
+    systemctl disable --now twinrail-director.service twinrail-namespace.service || :
 fi
 
 %posttrans server

@@ -249,6 +249,7 @@ impl Machine {
             security: Some(DirectorSecurity { insecure: true, ..Default::default() }),
             timing: self.own.lock().timing,
             telemetry: Default::default(),
+            backup: Default::default(),
             webhook: None,
             namespace: None,
             trial: Default::default(),

@@ -112,6 +112,9 @@ fn render(layout: &Layout, id: &LabId, name: &str, kind: MachineKind) -> Result<
     } else {
         extra.entry("security").or_insert_with(|| toml::toml! { insecure = true }.into());
     }
+    if is_director {
+        set_default(&mut extra, "listen", "metrics", format!("0.0.0.0:{METRICS_PORT}").as_ref());
+    }
     if is_director && !layout.default_grace {
         extra.insert("initial_quorum_grace".to_owned(), "0".into());
     }

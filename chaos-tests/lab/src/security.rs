@@ -19,7 +19,8 @@ pub const PASSPHRASE: &str = "the lab's passphrase";
 /// In the run folder.
 const CA: &str = "ca";
 const OPERATOR: &str = "operator";
-const PASSPHRASE_FILE: &str = "passphrase";
+/// Not `passphrase`: every director would spend a second of CPU time on encrypting its first backup.
+const PASSPHRASE_FILE: &str = "operator-passphrase";
 
 pub fn ca_folder(run_dir: &Path) -> PathBuf {
     run_dir.join(CA)

@@ -23,8 +23,22 @@ fn addresses_leave_the_lan_and_the_server_alone() -> Result<()> {
         only_the_vnic_answers(lab, cli, "s2")?;
         cli.run(&format!("vnic update shop/www --route 192.0.2.0/24@{LAN_HOST} --wait"))?;
         only_the_vnic_answers(lab, cli, "s2")?;
+        another_vnic_cannot_claim_the_address(lab, cli)?;
         a_move_does_not_probe(lab, cli)
     })
+}
+
+fn another_vnic_cannot_claim_the_address(lab: &Lab, cli: &Cli) -> Result<()> {
+    cli.run("profile create squatter --vnic squat,lan=prod,mac-pool=macs")?;
+    cli.run("profile deploy squatter --server s1")?;
+    lab.script("s1", &format!("ip address add {ADDRESS}/32 dev squat; ip route add {LAN_HOST} dev squat"))?;
+    let conflict = format!("squatter/squat claims {ADDRESS}, which belongs to shop/www");
+    wait_until(WITHIN, "the conflict to be listed", || {
+        let answered = lab.script("s1", &format!("ping -c 1 -W 0.3 -I {ADDRESS} {LAN_HOST}"));
+        ensure!(answered.is_err(), "the LAN has learnt the wrong MAC");
+        Ok(cli.run("problem list")?.contains(&conflict))
+    })?;
+    cli.run("profile undeploy squatter").map(drop)
 }
 
 /// A port in the LAN, with Linux's default ARP settings and the metric of a DHCP client.

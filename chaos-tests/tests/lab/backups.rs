@@ -3,14 +3,17 @@
 
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
+use std::time::Duration;
 
 use anyhow::{Result, ensure};
 use serde_json::Value;
 use twinrail_lab::Layout;
 use twinrail_lab::cluster::ELECTS_WITHIN;
 use twinrail_lab::scenario::{deploy_lines, eventually};
+use twinrail_lab::security::PASSPHRASE;
 
-use crate::harness::with_traffic;
+use crate::harness::{in_lab, with_traffic};
+use crate::problems::has;
 use crate::steps::{lose_store, replace, same_vnics_in_later_epochs, says};
 
 #[test]
@@ -31,6 +34,7 @@ fn a_cluster_is_restored_from_a_backup() -> Result<()> {
         let saved = cli.json(&backup)?;
         ensure!(saved["caFile"] == format!("{}.ca", file.display()) && saved["revision"].is_string(), "{saved}");
         ensure!(std::fs::metadata(&file)?.permissions().mode() & 0o777 == 0o600, "others can read the SANs' secrets");
+        ensure!(is_encrypted(&file)?, "the backup is not encrypted");
         cli.must_fail(&restore(&file), "the cluster is alive")?;
         cli.run_all(deploy_lines("later", "s2"))?;
         let later = cli.vnic("later", "eth0")?.mac;
@@ -67,6 +71,32 @@ fn a_cluster_is_restored_from_a_backup() -> Result<()> {
     })
 }
 
+#[test]
+fn a_director_backs_up_by_itself_and_reports_a_failure() -> Result<()> {
+    const CHECKS_WITHIN: Duration = Duration::from_secs(30);
+    in_lab(Layout::one_director(0), |lab| {
+        let cli = lab.start_directors()?;
+        cli.run("lan create kept")?;
+        let directory = lab.run_dir().join("d1-backups");
+        let find = format!("ls -d {}/2*", directory.display());
+        std::fs::write(lab.run_dir().join("passphrase"), PASSPHRASE)?;
+        // One that is older than the change is deleted, and must be made again.
+        _ = std::fs::remove_dir_all(&directory);
+        let backup = eventually(CHECKS_WITHIN, "a backup", || Ok(lab.script("d1", &find).ok()))?;
+        let copy = lab.run_dir().join("copy");
+        std::fs::rename(backup.trim(), &copy)?;
+        ensure!(is_encrypted(&copy.join("twinrail.backup"))?, "the passphrase was not used");
+        std::fs::remove_dir(&directory)?;
+        std::fs::write(&directory, "")?;
+        cli.wait_until("problem list", CHECKS_WITHIN, |list| has(list, "BACKUP_FAILED"))?;
+
+        lose_store(lab, "d1")?;
+        cli.run(&format!("cluster restore {0}/twinrail.backup --yes --config {0}/director.toml", copy.display()))?;
+        lab.start("d1")?;
+        cli.wait_until("lan show kept", ELECTS_WITHIN, |lan| lan["name"] == "lans/kept").map(drop)
+    })
+}
+
 /// The restored state does not know the id that it has now.
 #[test]
 #[ignore = "a variant of a recovery procedure: `make test-long` runs it"]
@@ -89,4 +119,8 @@ fn a_director_that_was_replaced_after_the_backup_is_replaced_once_more() -> Resu
         replace(lab, &cli, "d2", 5)?;
         scenario.wait_for_answers()
     })
+}
+
+fn is_encrypted(file: &Path) -> Result<bool> {
+    Ok(std::fs::read(file)?.starts_with(b"age-encryption.org/"))
 }

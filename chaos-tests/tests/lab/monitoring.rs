@@ -21,7 +21,7 @@ use crate::harness::with_disk;
 
 const TOLD_WITHIN: Duration = Duration::from_secs(15);
 const INTRODUCTION: &str = "# Metrics\n\n\
-    Each director serves these metrics at `http://HOST:7401/metrics`. A metric with labels is absent while it has no series.\n\
+    Each director serves these metrics at `https://HOST:7400/metrics`. A metric with labels is absent while it has no series.\n\
     [Monitoring](../how-to/monitoring.md) describes the alerts and the dashboard.\n\n";
 
 fn path(file: &str) -> PathBuf {

@@ -13,6 +13,7 @@
 //!   adapter ID EPOCH MAC LAN VLAN SERVER carry|hold|standby [MAC…|any]  (director; VLAN: native, access-10, trunk-10-20)
 //!   adapter ID EPOCH MAC MTU DEVICE HOME[+SUCCESSOR…]|- [further]        (server)
 //!   qos LINK_MBPS|off          policy ID MIN MAX PRIORITY          qos-status
+//!   address ID LAN VLAN IP          (director; after `adapter`)          claims
 //!   server-lease ID          (for three seconds)
 //!   remove ID          publish          lease on|off          paths          counters          events          carried
 //! ```
@@ -27,8 +28,8 @@ use std::time::Duration;
 use twinrail_datapath::edge::tap::{OpenTaps, TapDevices};
 use twinrail_datapath::{
     AdapterQos, Carried, Carry, Counters, DatapathChoice, DirectorAdapter, DirectorConfig, DirectorDatapath,
-    DirectorTable, Event, Grant, LanPort, PathState, Peer, QosTable, RailsConfig, ServerAdapter, ServerConfig,
-    ServerDatapath, ServerTable, monotonic_ns,
+    DirectorTable, Event, Grant, LanPort, OwnedAddress, PathState, Peer, QosTable, RailsConfig, RefusedClaim,
+    ServerAdapter, ServerConfig, ServerDatapath, ServerTable, monotonic_ns,
 };
 use twinrail_proto::domain::{AdapterId, AllowedMacs, Epoch, MacAddress, Mtu, Name, RailAddresses, VlanId, VlanMode};
 
@@ -54,6 +55,7 @@ struct Table {
     directors: Vec<Peer>,
     servers: Vec<Peer>,
     lans: Vec<LanPort>,
+    addresses: Vec<OwnedAddress>,
     carried: BTreeMap<AdapterId, DirectorAdapter>,
     used: BTreeMap<AdapterId, ServerAdapter>,
     qos: Option<QosTable>,
@@ -154,9 +156,11 @@ fn obey(machine: &Machine, table: &mut Table, lease: &AtomicBool, line: &str) ->
             let (lan, vlan, server) = (Name::new(lan)?, vlan(mode)?, Name::new(server)?);
             let allowed_macs = AllowedMacs::parse(macs)?;
             let filter = Default::default();
-            table
-                .carried
-                .insert(id, DirectorAdapter { id, epoch, mac, allowed_macs, lan, vlan, filter, server, state });
+            let may_claim = Vec::new();
+            table.carried.insert(
+                id,
+                DirectorAdapter { id, epoch, mac, allowed_macs, lan, vlan, filter, may_claim, server, state },
+            );
         }
         ["adapter", id, epoch, mac, mtu, name, home, ref more @ ..] => {
             let (id, epoch, mac) = identity(id, epoch, mac)?;
@@ -180,6 +184,16 @@ fn obey(machine: &Machine, table: &mut Table, lease: &AtomicBool, line: &str) ->
                     paused: false,
                 },
             );
+        }
+        ["address", id, lan, vlan, address] => {
+            let (owner, address) = (AdapterId(id.parse()?), address.parse()?);
+            table.addresses.push(OwnedAddress { lan: Name::new(lan)?, vlan: vlan.parse()?, address, owner });
+            table.carried.entry(owner).and_modify(|adapter| adapter.may_claim.push(address));
+        }
+        ["claims"] => {
+            let Machine::Director(datapath) = machine else { return Err("only a director checks claims".into()) };
+            let describe = |claim: &RefusedClaim| format!("{}:{}:{}", claim.claimant.0, claim.address, claim.owner.0);
+            return Ok(datapath.refused_claims().iter().map(describe).collect::<Vec<_>>().join(" "));
         }
         ["qos", "off"] => table.qos = None,
         ["qos", mbps] => {
@@ -236,6 +250,7 @@ fn publish(machine: &Machine, table: &Table) -> String {
                 servers,
                 lans: table.lans.clone(),
                 adapters,
+                addresses: table.addresses.clone(),
                 qos: table.qos.clone(),
             })
         }

@@ -1,5 +1,6 @@
 //! The director's forwarding table. The control plane builds it and replaces it as a whole; it is immutable.
 
+use std::net::IpAddr;
 use std::sync::Arc;
 
 use twinrail_datapath_sys::monotonic_ns;
@@ -44,6 +45,7 @@ pub(crate) struct Adapter {
     pub port: Option<u32>,
     pub membership: Membership,
     pub filter: Option<Arc<ActiveFilter>>,
+    pub may_claim: Vec<IpAddr>,
     /// The server that it is bound to; None: it is not in the table.
     pub peer: Option<u32>,
     /// False: frames towards it wait, frames from it are dropped.
@@ -66,6 +68,8 @@ pub(crate) struct Port {
     pub token: u64,
     /// One of its adapters has further MACs.
     pub learns: bool,
+    /// By VLAN and IP address, wherever the owner's home is.
+    pub owners: FastMap<(u16, IpAddr), AdapterId>,
     stations: FastMap<u64, u32>,
     members: FastMap<u16, Vec<u32>>,
 }
@@ -253,7 +257,16 @@ impl Port {
     }
 
     pub fn new(lan: Name, device: String, uplink: Option<Arc<dyn Uplink>>, token: u64) -> Self {
-        Self { lan, device, uplink, token, learns: false, stations: FastMap::default(), members: FastMap::default() }
+        Self {
+            lan,
+            device,
+            uplink,
+            token,
+            learns: false,
+            owners: FastMap::default(),
+            stations: FastMap::default(),
+            members: FastMap::default(),
+        }
     }
 
     /// The adapter whose own address this is, on this VLAN.

@@ -8,6 +8,7 @@ use twinrail_proto::rail::RecordHeader;
 
 use super::announce::{Arrivals, announcements};
 use super::announcer::Arrival;
+use super::claims;
 use super::delivery::{Delivery, Switched};
 use super::following::Following;
 use super::forwarding::{Adapter, Forwarding};
@@ -223,6 +224,7 @@ impl FromRails {
         if let Some(filter) = &adapter.filter {
             filter.check(Direction::Out, view.for_filter(&self.side.arena))?;
         }
+        claims::check(table.port(port), vlan, adapter, view.for_filter(&self.side.arena), now)?;
         adapter.tally.from_server.add(view.frame_length(view.ethernet.tag.is_some()));
         table.learn(table.port(port), vlan, view.ethernet.source, adapter);
         let class = table.classes.of_adapter(adapter.id);

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use twinrail_proto::domain::MacAddress;
 
 use super::beacons::Peers;
+use super::claims::bytes_of;
 use super::forwarding::{Adapter, Forwarding, Membership};
 use crate::error::KernelError;
 use crate::filter::ActiveFilter;
@@ -28,6 +29,7 @@ pub(super) struct KernelTables {
     stations: Table<3, 1>,
     members: Table<3, 1>,
     permits: Table<3, 1>,
+    claims: Table<7, 1>,
     /// The devices that have the program for ports.
     ports: BTreeSet<u32>,
 }
@@ -41,6 +43,7 @@ impl KernelTables {
             stations: datapath.table("stations")?,
             members: datapath.table("members")?,
             permits: datapath.table("permits")?,
+            claims: datapath.table("claims")?,
             filters: datapath.filters()?,
             datapath,
             peers: Peers::default(),
@@ -57,7 +60,10 @@ impl KernelTables {
         self.peers.store(Arc::new(table.peers.entries().to_vec()));
         let filters: Vec<&ActiveFilter> = table.adapters().iter().filter_map(|it| it.filter.as_deref()).collect();
         let added = filters.iter().try_for_each(|active| self.filters.add(active.number, &active.filter));
-        let written = added.and(self.write_adapters(table)).and(self.datapath.write_peers(table.peers.cells()));
+        let written = added
+            .and(self.claims.write(claims(table)))
+            .and(self.write_adapters(table))
+            .and(self.datapath.write_peers(table.peers.cells()));
         self.filters.retain(&filters);
         let lacks_a_cell = table.adapters().iter().any(|it| it.cell.is_none()) || !table.peers.have_cells();
         self.datapath.note_written(if lacks_a_cell { Err(KernelError::Full("cells")) } else { written });
@@ -88,6 +94,23 @@ impl KernelTables {
             self.labels.write(labels).and(self.stations.write(stations)).and(self.members.write(lists(on_vlans)))
         }))
     }
+}
+
+/// Each key is a `struct claim`. The permissions sort first, so a new owner's own claim is never refused.
+fn claims(table: &Forwarding) -> BTreeMap<[u32; 7], [u32; 1]> {
+    let entry = |vnic, port, vlan: u16, address| {
+        let bytes = bytes_of(address);
+        let [a, b, c, d] = std::array::from_fn(|at| u32::from_ne_bytes(bytes.as_chunks().0[at]));
+        ([port, vlan.into(), vnic, a, b, c, d], [1])
+    };
+    let mut entries = BTreeMap::new();
+    for (port, index) in table.ports().iter().filter_map(|port| Some((port, port.index()?))) {
+        entries.extend(port.owners.keys().map(|&(vlan, address)| entry(0, index, vlan, address)));
+    }
+    for (adapter, cell) in table.adapters().iter().filter_map(|adapter| Some((adapter, adapter.cell.as_ref()?))) {
+        entries.extend(adapter.may_claim.iter().map(|&address| entry(cell.slot(), 0, 0, address)));
+    }
+    entries
 }
 
 /// `struct vnic`.

@@ -23,6 +23,7 @@
 mod announce;
 mod announcer;
 mod beacons;
+mod claims;
 mod delivery;
 mod following;
 mod forwarding;
@@ -51,13 +52,14 @@ use twinrail_datapath_sys::{Epoll, monotonic_ns};
 use twinrail_proto::domain::AdapterId;
 
 pub use announcer::{Announced, Announcer, Arrival};
+pub use claims::RefusedClaim;
 pub use following::Following;
 pub use hold::LONGEST_HOLD;
 pub(crate) use pace::Pace;
 pub use port_watch::PortCondition;
 #[cfg(feature = "testing")]
 pub use stepped::SteppedDirector;
-pub use table::{Carry, DirectorAdapter, DirectorTable, LanPort};
+pub use table::{Carry, DirectorAdapter, DirectorTable, LanPort, OwnedAddress};
 
 use crate::PeerPaths;
 use crate::config::{DirectorConfig, Role};
@@ -69,6 +71,7 @@ use crate::error::{EdgeError, Problem, PublishReport, StartError};
 use crate::event::Events;
 use crate::exchange::{Adopted, Exchange};
 use crate::filter::{Filter, RuleMatches};
+use crate::kernel::lock;
 use crate::kernel::{BeaconSockets, Cell, DatapathKind, beacon_interval};
 use crate::lease::{Grant, Lease};
 use crate::parts::Parts;
@@ -235,6 +238,11 @@ impl DirectorDatapath {
         self.publisher.rule_matches(adapter)
     }
 
+    /// Of each vNIC that has claimed the IP address of another one.
+    pub fn refused_claims(&self) -> Vec<RefusedClaim> {
+        self.publisher.refused_claims()
+    }
+
     /// Whether it can stand by for the adapters of other homes.
     pub fn stands_by(&self) -> bool {
         self.beacons.is_some() || self.publisher.shared.stands_by
@@ -254,6 +262,8 @@ impl Drop for DirectorDatapath {
         if let Some(recorder) = &self.publisher.shared.recorder {
             recorder.keep_kernel_flights(None);
         }
+        // It would restore its table.
+        drop(lock(&self.publisher.shared.firewall).take());
         if let Err(error) = kernel.remove() {
             tracing::warn!(%error, "cannot remove the eBPF programs; they stop forwarding when the lease expires");
         }

@@ -1,15 +1,16 @@
 //! The publisher, which builds the forwarding table from the state's and installs it, in the control plane's thread.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use twinrail_proto::domain::{AdapterId, Epoch, Name};
 
+use super::claims::{self, RefusedClaim};
 use super::following::Following;
 use super::forwarding::{Adapter, Forwarding, Membership, Port};
 use super::hold::{Hold, HoldBudget};
 use super::kernel_tables::KernelTables;
-use super::table::{Carry, DirectorAdapter, DirectorTable, LanPort};
+use super::table::{Carry, DirectorAdapter, DirectorTable, LanPort, OwnedAddress};
 use crate::counters::Counters;
 use crate::driver::FIRST_EDGE;
 use crate::edge::{Ports, Uplink};
@@ -104,18 +105,29 @@ impl Publisher {
         Some((active.filter.clone(), matches))
     }
 
+    pub fn refused_claims(&self) -> Vec<RefusedClaim> {
+        claims::refused(&self.exchange.current())
+    }
+
     /// Puts the table in force and returns the ports that were opened for it.
     pub fn publish(&self, table: DirectorTable, shaper: Option<&Shaper>, problems: &mut Vec<Problem>) -> Vec<NewPort> {
         let mut builder = self.builder.lock().unwrap_or_else(PoisonError::into_inner);
         let former = self.exchange.current();
-        let DirectorTable { directors, servers, lans, adapters, qos } = table;
+        let DirectorTable { directors, servers, lans, adapters, addresses, qos } = table;
         let directors = directors.into_iter().map(|it| (Machine::Director(it.name), it.rails));
         let servers = servers.into_iter().map(|it| (Machine::Server(it.name), it.rails));
         let cells = &self.shared.cells;
         let peers = PeerTable::build(directors.chain(servers), &former.peers, cells, problems);
         let mut new_ports = Vec::new();
         let mut open = OpenPorts::of(&former, &lans);
-        let ports = lans.into_iter().map(|it| builder.port(&mut open, it, &mut new_ports, problems)).collect();
+        let mut ports: Vec<_> =
+            lans.into_iter().map(|it| builder.port(&mut open, it, &mut new_ports, problems)).collect();
+        let mut owners: BTreeMap<_, _> = ports.iter_mut().map(|port| (&port.lan, &mut port.owners)).collect();
+        for OwnedAddress { lan, vlan, address, owner } in addresses {
+            if let Some(owners) = owners.get_mut(&lan) {
+                owners.insert((vlan, address), owner);
+            }
+        }
         let mut forwarding = Forwarding::new(peers, ports, Arc::clone(&self.shared.learned), Arc::clone(&former.lease));
         let mut seen = BTreeSet::new();
         for adapter in adapters {
@@ -200,7 +212,7 @@ impl Builder {
         adapter: DirectorAdapter,
         problems: &mut Vec<Problem>,
     ) -> Adapter {
-        let DirectorAdapter { id, epoch, mac, allowed_macs, lan, vlan, filter, server, state } = adapter;
+        let DirectorAdapter { id, epoch, mac, allowed_macs, lan, vlan, filter, may_claim, server, state } = adapter;
         let port = forwarding.port_of_lan(&lan);
         if port.is_none() {
             problems.push(Problem::UnknownLan { adapter: id, lan });
@@ -231,6 +243,7 @@ impl Builder {
             port,
             membership: Membership::new(&vlan),
             filter: ActiveFilter::replace(known.and_then(|it| it.filter.as_ref()), filter),
+            may_claim,
             peer,
             carry,
             standby: state == Carry::Standby,

@@ -1,3 +1,5 @@
+use std::net::IpAddr;
+
 use twinrail_proto::domain::{AdapterId, AllowedMacs, Epoch, MacAddress, Name, VlanMode};
 
 use crate::filter::Filter;
@@ -13,6 +15,8 @@ pub struct DirectorTable {
     pub lans: Vec<LanPort>,
     /// The adapters whose home is here, and those of which this director is a successor.
     pub adapters: Vec<DirectorAdapter>,
+    /// Of all vNICs in the cluster.
+    pub addresses: Vec<OwnedAddress>,
     /// None: no adapter in the cluster has an enforced QoS policy.
     pub qos: Option<QosTable>,
 }
@@ -22,6 +26,15 @@ pub struct DirectorTable {
 pub struct LanPort {
     pub lan: Name,
     pub device: String,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct OwnedAddress {
+    pub lan: Name,
+    /// 0: untagged.
+    pub vlan: u16,
+    pub address: IpAddr,
+    pub owner: AdapterId,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -43,6 +56,8 @@ pub struct DirectorAdapter {
     pub lan: Name,
     pub vlan: VlanMode,
     pub filter: Filter,
+    /// The owned addresses that it may claim, including its own.
+    pub may_claim: Vec<IpAddr>,
     pub server: Name,
     pub state: Carry,
 }

@@ -121,6 +121,12 @@ impl ActiveFilter {
     }
 }
 
+/// The addresses that a receiver of this frame may enter into its neighbour table.
+pub(crate) fn announced_addresses(frame: Frame<'_>) -> impl Iterator<Item = IpAddr> {
+    let packet = Packet::parse_arp_or_discovery(frame.payload);
+    packet.into_iter().flat_map(|packet| [packet.source, packet.target]).flatten()
+}
+
 /// The address that an ARP packet or a neighbour advertisement claims for its sender.
 fn claimed_address(frame: Frame<'_>) -> Option<IpAddr> {
     let packet = Packet::parse(frame.payload).filter(|packet| !rewrites_headers(frame.offload, packet))?;

@@ -84,6 +84,16 @@ impl Packet {
         Some(packet)
     }
 
+    /// Costs little for other packets.
+    pub fn parse_arp_or_discovery(frame: &[u8]) -> Option<Self> {
+        let (ether_type, bytes) = frame.split_first_chunk()?;
+        let is_candidate = match u16::from_be_bytes(*ether_type) {
+            IPV6 => bytes.get(7) == Some(&255),
+            other => other == ARP,
+        };
+        is_candidate.then(|| Self::parse(frame))?.filter(|packet| packet.is_link_control)
+    }
+
     fn arp(bytes: &[u8]) -> Option<Self> {
         let header = bytes.first_chunk::<28>().filter(|header| header.starts_with(&ARP_FORMAT))?;
         let source = Some(address::<4>(header, 14));

@@ -38,7 +38,7 @@ const ROOM: usize = 4;
 const QOS: usize = 5;
 
 /// In the order of `enum cause`.
-pub(crate) const CAUSES: [Cause; 21] = [
+pub(crate) const CAUSES: [Cause; 22] = [
     Cause::UplinkRefused,
     Cause::UnknownPeer,
     Cause::UnknownAdapter,
@@ -60,6 +60,7 @@ pub(crate) const CAUSES: [Cause; 21] = [
     Cause::NotAPeer,
     Cause::AccessList,
     Cause::Unparsable,
+    Cause::ForeignAddress,
 ];
 
 #[derive(Debug)]

@@ -18,6 +18,7 @@ mod bypass;
 mod cells;
 mod esp;
 mod filters;
+mod firewall;
 mod flights;
 mod lease_gate;
 mod remnants;
@@ -45,6 +46,7 @@ pub use beacon::{beacon_group, beacon_group_v6};
 pub(crate) use cells::CAUSES;
 pub(crate) use cells::{Cell, Cells};
 pub(crate) use filters::KernelFilters;
+pub(crate) use firewall::keep_firewall;
 pub(crate) use flights::{KernelFlight, kernel_flights};
 pub use lease_gate::{GateProof, LeaseGate};
 pub use remnants::remove_remnants;
@@ -132,7 +134,7 @@ impl KernelDatapath {
         let peers = Mutex::new((Table::take(loaded, "senders")?, Table::take(loaded, "paths")?));
         drop(programs);
         let (name, bypass) = (remnants::tunnel_name(role), Arc::new(Bypass::new(cells.machine())));
-        let upkeep = Upkeep { name, tunnel, own: config.addresses, attached: attached.clone(), bypass: bypass.clone() };
+        let upkeep = Upkeep { name, tunnel, attached: attached.clone(), bypass: bypass.clone() };
         Ok(Self {
             cells,
             flights,

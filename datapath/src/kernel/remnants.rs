@@ -8,7 +8,7 @@ use std::os::linux::net::SocketAddrExt;
 use std::os::unix::net::{SocketAddr, UnixDatagram};
 use std::time::Duration;
 
-use twinrail_datapath_sys::{Hook, detach_classifier, interface_index, interfaces, notrack, remove_link};
+use twinrail_datapath_sys::{Hook, detach_classifier, interface_index, interfaces, nftables, remove_link};
 use twinrail_proto::domain::AdapterId;
 
 use super::esp::Esp;
@@ -61,9 +61,9 @@ impl Claim {
         // Without this role's tunnel they would be the other role's.
         if tunnel.is_some() {
             Esp::remove_remnants();
-            // A kernel without nftables has no such table.
-            _ = notrack::remove(tunnel_name(self.role));
         }
+        // There may be no such table.
+        _ = nftables::remove(tunnel_name(self.role));
         Ok(vnics.len())
     }
 }

@@ -1,12 +1,10 @@
-//! The thread that repairs what other programs remove: the tunnel device, the filters, and the tunnel's exemption from
-//! connection tracking. Network scripts and firewall reloads do all of these.
+//! The thread that repairs what other programs remove: the tunnel device and the filters.
 
 use std::io;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use twinrail_datapath_sys::{create_tunnel, interface_flags, interface_name, notrack, set_link_up};
-use twinrail_proto::domain::RailAddresses;
+use twinrail_datapath_sys::{create_tunnel, interface_flags, interface_name, set_link_up};
 use twinrail_proto::rail::TUNNEL_PORT;
 
 use super::attached::Attached;
@@ -21,17 +19,15 @@ const CHECK_TUNNEL_EVERY: Duration = Duration::from_millis(200);
 const FULL_CHECK_EVERY: u64 = 10;
 
 pub(super) struct Upkeep {
-    /// Of the tunnel device and of the nftables table.
+    /// Of the tunnel device.
     pub name: &'static str,
     pub tunnel: i32,
-    pub own: RailAddresses,
     pub attached: Arc<Mutex<Attached>>,
     pub bypass: Arc<Bypass>,
 }
 
 impl Upkeep {
     pub fn start(self) -> io::Result<Periodic> {
-        let mut untracked = false;
         Periodic::start("upkeep", CHECK_TUNNEL_EVERY, move |round| {
             let repaired = self.repair_tunnel().map_err(|source| KernelError::Tunnel { name: self.name, source });
             self.bypass.note(Part::Tunnel, repaired);
@@ -39,12 +35,6 @@ impl Upkeep {
                 // A missing tunnel was noted above. The next check repeats a repair that fails.
                 _ = Settings::internal(LARGEST_MTU).restore(self.tunnel);
                 Attached::repair(&self.attached, self.tunnel);
-                if round == 0 || untracked && !notrack::is_complete(self.name, &[self.own.a, self.own.b]) {
-                    untracked = self.untrack();
-                    if untracked && round != 0 {
-                        tracing::warn!(table = self.name, "an nftables table was changed, and has been restored");
-                    }
-                }
             }
         })
     }
@@ -65,12 +55,5 @@ impl Upkeep {
         set_link_up(self.tunnel)?;
         tracing::warn!(device = self.name, "the tunnel device was deleted or set down, and has been restored");
         Ok(())
-    }
-
-    /// The source port differs for each inner flow, so tracking would fill the connection table.
-    fn untrack(&self) -> bool {
-        notrack::install(self.name, TUNNEL_PORT, &[self.own.a, self.own.b])
-            .inspect_err(|error| tracing::warn!(%error, "cannot exempt the tunnel from connection tracking; if this machine tracks connections, add a NOTRACK rule for UDP port {TUNNEL_PORT}"))
-            .is_ok()
     }
 }

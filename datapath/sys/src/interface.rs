@@ -41,13 +41,19 @@ pub fn interface_flags(device: &str) -> io::Result<InterfaceFlags> {
     let request = ask_device(&CString::new(device)?, libc::SIOCGIFFLAGS)?;
     // SAFETY: the call succeeded, so the kernel wrote the flags there.
     let flags = c_int::from(unsafe { request.ifr_ifru.ifru_flags });
-    Ok(InterfaceFlags { up: flags & libc::IFF_UP != 0, running: flags & libc::IFF_RUNNING != 0 })
+    Ok(InterfaceFlags {
+        up: flags & libc::IFF_UP != 0,
+        running: flags & libc::IFF_RUNNING != 0,
+        has_neighbours: flags & (libc::IFF_LOOPBACK | libc::IFF_NOARP) == 0,
+    })
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct InterfaceFlags {
     pub up: bool,
     pub running: bool,
+    /// It resolves addresses, unlike a loopback or dummy device.
+    pub has_neighbours: bool,
 }
 
 /// The MTU of the device that has this address; None: no device has it.

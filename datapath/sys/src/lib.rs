@@ -6,7 +6,7 @@
 //! | sockets | `socket`, `udp`, `tcp`, `packet`, `batch` (sendmmsg and recvmmsg) |
 //! | network devices | `tap`, `interface`, `ethtool` |
 //! | netlink | `netlink`, `link`, `link_events`, `link_traffic`, `virtual_link`, `moved_link` |
-//! | netlink, other objects | `address`, `route`, `classifier`, `htb`, `xfrm`, `notrack` |
+//! | netlink, other objects | `address`, `route`, `classifier`, `htb`, `xfrm`, `nftables` |
 //! | memory and files | `allocator`, `pages`, `mapped`, `hole` |
 //! | Fibre Channel | `scsi_generic`, `fc_service` |
 //! | RDMA | `verbs` (only with the feature `verbs`) |
@@ -16,6 +16,7 @@
 //! Every wrapper owns and closes its descriptor. Every public function is safe with any arguments. Errors are plain
 //! `std::io::Error` values; the caller adds the context.
 
+mod activation;
 mod address;
 mod allocator;
 mod batch;
@@ -36,7 +37,7 @@ mod link_traffic;
 mod mapped;
 mod moved_link;
 mod netlink;
-pub mod notrack;
+pub mod nftables;
 mod packet;
 mod pages;
 mod poll;
@@ -56,6 +57,7 @@ mod virtual_link;
 mod watchdog;
 pub mod xfrm;
 
+pub use activation::passed_listener;
 pub use address::{InterfaceAddress, interface_addresses};
 pub use allocator::release_free_memory;
 pub use batch::{BATCH, ReceiveQueue, Received, SendBatch, SendQueue, StrippedTag};
@@ -84,7 +86,7 @@ pub use redirect::redirect_program;
 pub use route::{device_towards, next_hop_devices};
 pub use scsi_generic::{ScsiCompletion, ScsiGeneric};
 pub use shared_memory::SharedMemory;
-pub use socket::{mark_control, mark_control_stream, set_priority, unlimit_send_buffer};
+pub use socket::{effective_user, mark_control, mark_control_stream, set_priority, unlimit_send_buffer};
 pub use tap::{Tap, create_infiniband_tun, open_tap};
 pub use tcp::{begin_connection, discard_on_close, listen_on_rail, tune_tcp};
 pub use thread::{reset_inherited_settings, set_batching, set_nice, set_realtime};

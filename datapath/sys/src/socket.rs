@@ -28,6 +28,11 @@ pub(crate) fn set_control_priority(socket: &impl AsFd) -> io::Result<()> {
     set_priority(socket, htb::CONTROL).or_else(|_| set_priority(socket, UNPRIVILEGED_CONTROL))
 }
 
+/// The owner of the sockets that this process opens.
+pub fn effective_user() -> u32 {
+    rustix::process::geteuid().as_raw()
+}
+
 /// Selects the traffic class of the packets that the socket sends from now on. Values above 6 need CAP_NET_ADMIN.
 pub fn set_priority(socket: &impl AsFd, priority: u32) -> io::Result<()> {
     set_option(socket, libc::SOL_SOCKET, libc::SO_PRIORITY, priority)

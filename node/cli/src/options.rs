@@ -110,13 +110,13 @@ impl Precondition {
     }
 }
 
-/// Options for the encrypted CA file that accompanies a secure cluster's backup.
+/// The passphrase of a backup, and the CA file that accompanies that of a secure cluster.
 #[derive(Args, Debug)]
 pub struct CaFile {
-    /// File whose first line is the passphrase for the CA file (secure clusters only) [env: TWINRAIL_PASSPHRASE_FILE]
+    /// File whose first line is the passphrase of the backup and of its CA file [env: TWINRAIL_PASSPHRASE_FILE]
     #[arg(long, value_name = "FILE")]
     pub passphrase_file: Option<PathBuf>,
-    /// Path of the encrypted CA file (secure clusters only) [default: the backup's path plus .ca]
+    /// Path of the CA file (secure clusters only) [default: the backup's path plus .ca]
     #[arg(long, value_name = "FILE")]
     pub ca_file: Option<PathBuf>,
 }

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use axum::routing::MethodRouter;
 use futures::Stream;
 use futures::future::LocalBoxFuture;
 use parking_lot::Mutex;
@@ -20,6 +21,7 @@ use twinrail_common::clock;
 use twinrail_common::config::DirectorConfig;
 use twinrail_common::link::{Dial, Identity, Links, PathTable};
 use twinrail_common::rails::quality::RailMonitor;
+use twinrail_common::telemetry::metrics;
 use twinrail_control::{Control, Event as ControlEvent};
 use twinrail_datapath::{DownCause, Event, Machine};
 use twinrail_failover::quality::{self, TcpPort};
@@ -49,6 +51,7 @@ use super::control::shared::SharedControl;
 use super::core::{Core, Handles, SharedCore};
 use super::error::DirectorError;
 use super::inspection::InspectionEndpoint;
+use super::metrics::DirectorMetrics;
 use super::monitor::{problems::watch_problems, service::MonitorEndpoint, tasks::follow_tasks};
 use super::placement::bandwidth::record_link_speeds;
 use super::placement::portals::watch_portals;
@@ -99,6 +102,7 @@ pub struct Environment {
 /// A director that runs. Dropping it stops what it does, in no order.
 pub struct Director {
     pub(super) core: SharedCore,
+    pub(super) metrics: MethodRouter,
     parts: JoinSet<String>,
     bulk: Handle,
 }
@@ -171,7 +175,8 @@ impl Director {
             config,
         }));
         core.peers.history.stays.store(stays, Ordering::Relaxed);
-        let mut director = Self { core: core.clone(), parts: JoinSet::new(), bulk };
+        let metrics = metrics::handler(DirectorMetrics::new(core.clone()));
+        let mut director = Self { core: core.clone(), metrics, parts: JoinSet::new(), bulk };
         director.parts.spawn(async { format!("store: {}", failure.await) });
         director.spawn("paths", pump(core.clone(), news, path_table));
         director.spawn("control", drive(core.clone(), inbox, tables));
@@ -258,8 +263,9 @@ impl Director {
         E: Into<Box<dyn std::error::Error + Send + Sync>> + Send + 'static,
     {
         let core = self.core.clone();
+        let metrics = self.metrics.clone();
         self.spawn_bulk("API", async move {
-            let (routes, reporter) = api::router(Cluster::new(core.clone()));
+            let (routes, reporter) = api::router(Cluster::new(core.clone()), metrics);
             let watching = tokio::spawn(health::report_health(core.clone(), reporter));
             if let Err(error) = server().accept_http1(true).add_routes(routes).serve_with_incoming(incoming).await {
                 tracing::error!(%error, "the API server failed");

@@ -35,6 +35,8 @@ pub enum DirectorError {
     Socket { path: std::path::PathBuf, source: std::io::Error },
     #[error(transparent)]
     Keys(#[from] KeysError),
+    #[error("cannot use the socket that systemd has passed: {0}")]
+    PassedSocket(std::io::Error),
     /// Handled by restarting.
     #[error("the other directors have formed a cluster without this director")]
     OtherBranch,

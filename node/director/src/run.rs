@@ -12,9 +12,8 @@ use tokio_stream::wrappers::ReceiverStream;
 use twinrail_common::config::{DirectorConfig, INTERNAL_PORT, rail_kinds, rails_config};
 use twinrail_common::link::prioritize;
 use twinrail_common::process::{signals, systemd};
-use twinrail_common::telemetry::metrics;
 use twinrail_datapath::auth::Keyring;
-use twinrail_datapath::{DirectorDatapath, StartError, is_address_missing, listen_on_rail};
+use twinrail_datapath::{DirectorDatapath, StartError, is_address_missing, listen_on_rail, passed_listener};
 use twinrail_proto::domain::Rail;
 use twinrail_proto::rail::ClusterTag;
 use twinrail_storage::commands::rdma::DataPorts;
@@ -26,15 +25,15 @@ use super::assembly::{Director, Environment};
 use super::bootstrap::BootstrapError;
 use super::bulk::Bulk;
 use super::error::DirectorError;
-use super::metrics::DirectorMetrics;
 use super::network::watch_network;
 use super::raft::RaftSettings;
 use super::recovery::rejoin::{open_store, with_newest_state};
+use super::recovery::schedule::keep_backing_up;
 use super::serving::publish::datapath_events;
 use super::traffic::history;
 use super::traffic::sample::{sample_adapters, sample_ports};
 use super::vhba::{Setting, Vhbas};
-use super::{restart, webhook};
+use super::{metrics, restart, webhook};
 
 /// News from the datapath's threads that wait to be taken: an announcement for each vNIC that a director gets from another one. Of more
 /// the receipt does not say when they were announced; paths are looked at as a whole.
@@ -75,7 +74,12 @@ async fn run_until_told(mut config: DirectorConfig) -> Result<(), DirectorError>
     config.follow_names(store.view.read().directors().values().map(|it| &it.value));
     let internal = listen_internal(&config)?;
     let public = listen("the API", config.listen.api, "check whether the port is in use").await?;
-    let scraped = listen("metrics", config.listen.metrics, "check whether the port is in use").await?;
+    let passed = passed_listener().and_then(|passed| passed.map(TcpListener::from_std).transpose());
+    let passed = passed.map_err(DirectorError::PassedSocket)?;
+    let scraped = match config.listen.metrics {
+        Some(address) => Some(listen("metrics", address, "check whether the port is in use").await?),
+        None => None,
+    };
     let bind = |path: std::path::PathBuf| bind_socket(&path).map_err(|source| DirectorError::Socket { path, source });
     let socket = config.socket().map(bind).transpose()?;
     let (to_directors, directors) = acceptor(&security)?;
@@ -103,7 +107,13 @@ async fn run_until_told(mut config: DirectorConfig) -> Result<(), DirectorError>
         bulk: bulk.handle.clone(),
     };
     let mut director = Director::start(config, environment).await?;
-    director.spawn_bulk("metrics", metrics::serve(scraped, DirectorMetrics::new(director.core.clone())));
+    if let Some(listener) = scraped {
+        let mode = director.core.security.mode;
+        director.spawn_bulk("metrics", metrics::port::serve(listener, director.metrics.clone(), mode));
+    }
+    if director.core.config.backup.keep_days > 0 {
+        director.spawn_bulk("backups", keep_backing_up(director.core.clone()));
+    }
     director.spawn_bulk("network", watch_network(director.core.clone(), watched, data_ports));
     director.spawn_bulk("adapter rates", sample_adapters(director.core.clone()));
     director.spawn_bulk("port rates", sample_ports(director.core.clone()));
@@ -121,7 +131,10 @@ async fn run_until_told(mut config: DirectorConfig) -> Result<(), DirectorError>
     if let Some(socket) = socket {
         director.spawn("the API's socket", to_public.clone().serve_socket(socket));
     }
-    director.spawn("the API's port", to_public.clone().serve_tcp(public, |_| false, (to_public, bulk.handle.clone())));
+    for listener in std::iter::once(public).chain(passed) {
+        let others = (to_public.clone(), bulk.handle.clone());
+        director.spawn("the API's port", to_public.clone().serve_tcp(listener, |_| false, others));
+    }
     director.serve_internal(directors);
     {
         let _entered = bulk.handle.enter();

@@ -2,5 +2,5 @@
 <service>
   <short>Twinrail API</short>
   <description>The API and the metrics of a director.</description>
-  <port protocol="tcp" port="7400-7401"/>
+  <port protocol="tcp" port="7400"/>
 </service>

@@ -15,7 +15,7 @@ use std::sync::Arc;
 use twinrail_proto::domain::CaStep;
 
 use crate::certificate::ALSO_TRUSTED;
-use crate::{Authority, Certificate, SecurityError, files, passphrase};
+use crate::{Authority, Certificate, SecurityError, files};
 
 /// Precedes the new CA, and is followed by the number of the step.
 const STEP_LINE: &str = "# New CA, at step ";
@@ -135,14 +135,14 @@ impl Authorities {
         self.trusted().any(|own| own.key_id() == key) || read_retired(folder).contains(&key.to_string())
     }
 
-    /// For a backup. A release without rotations reads the first CA.
-    pub fn encrypt(&self, passphrase: &str) -> Vec<u8> {
+    /// The CAs with their keys, in clear text.
+    pub fn backup(&self) -> Vec<u8> {
         let next = self.next.as_ref().map(|(next, step)| next_text(next, *step)).unwrap_or_default();
-        passphrase::encrypt((self.current.secret_pem() + &next).into_bytes(), passphrase)
+        (self.current.secret_pem() + &next).into_bytes()
     }
 
-    pub fn decrypt(file: &[u8], passphrase: &str) -> Result<Self, SecurityError> {
-        let text = String::from_utf8_lossy(&passphrase::decrypt(file, passphrase)?).into_owned();
+    pub fn from_backup(file: &[u8]) -> Result<Self, SecurityError> {
+        let text = String::from_utf8_lossy(file);
         let (current, next) = text.split_at(text.find(STEP_LINE).unwrap_or(text.len()));
         let next = (!next.is_empty()).then(|| read_next(next)).transpose()?;
         Ok(Self { current: Authority::from_secret_pem(current)?.into(), next })
@@ -188,7 +188,7 @@ mod tests {
             }
             assert_eq!(describe(&Authorities::read(folder.path()).unwrap().unwrap()), describe(&at_step), "{step:?}");
             if step == CaStep::Switch {
-                assert_eq!(describe(&Authorities::decrypt(&at_step.encrypt("p"), "p").unwrap()), describe(&at_step));
+                assert_eq!(describe(&Authorities::from_backup(&at_step.backup()).unwrap()), describe(&at_step));
             }
         }
         let mut names: Vec<_> =

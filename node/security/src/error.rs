@@ -35,8 +35,6 @@ pub enum SecurityError {
     Sign(#[from] rcgen::Error),
     #[error("cannot set up TLS: {0}")]
     Tls(#[from] rustls::Error),
-    #[error("not an encrypted CA file from `twinrail cluster backup`")]
-    NotEncrypted,
     #[error("the passphrase is wrong, or the file is damaged")]
     Passphrase,
 }

@@ -17,7 +17,7 @@ mod connector;
 mod credentials;
 mod error;
 pub mod files;
-mod passphrase;
+pub mod passphrase;
 mod session;
 #[cfg(test)]
 mod tests;

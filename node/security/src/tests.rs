@@ -97,14 +97,11 @@ fn a_ca_is_private_and_comes_back_from_its_files_and_from_a_backup() {
     ours.write(folder.path()).unwrap();
     assert_eq!(folder.path().read_dir().unwrap().count(), 3, "the former one is kept");
     assert_eq!(folder.path().join(files::CA_KEY).metadata().unwrap().permissions().mode() & 0o777, 0o600);
-    let file = Authorities::from(ours.clone()).encrypt("open sesame");
-    for back in
-        [Authorities::read(folder.path()).unwrap().unwrap(), Authorities::decrypt(&file, "open sesame").unwrap()]
-    {
+    let file = Authorities::from(ours.clone()).backup();
+    for back in [Authorities::read(folder.path()).unwrap().unwrap(), Authorities::from_backup(&file).unwrap()] {
         let back = back.newest();
         assert_eq!((back.fingerprint(), back.derive(&[b"x"])), (ours.fingerprint(), ours.derive(&[b"x"])));
     }
-    assert!(matches!(Authorities::decrypt(&file, "open barley"), Err(SecurityError::Passphrase)));
     assert_ne!(ours.derive(&[b"ab", b"c"]), ours.derive(&[b"a", b"bc"]));
     files::write(folder.path(), files::CA_CERTIFICATE, authority().certificate_pem().as_bytes()).unwrap();
     assert!(Authority::read(folder.path()).err().unwrap().to_string().contains("does not match the private key"));

@@ -14,7 +14,7 @@ touch twinrail
 mount -n --bind "$BINARY" twinrail
 
 # Each machine has its own system directories, so the page's paths work unchanged and the host is not modified.
-for directory in /usr/local/bin /var/lib /srv /run /etc; do
+for directory in /usr/local/bin /var/lib /var/backups /srv /run /etc; do
     mkdir -p "$root$directory"
     mount -n --bind "$root$directory" $directory
 done

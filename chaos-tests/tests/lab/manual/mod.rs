@@ -43,7 +43,8 @@ fn getting_started_leads_to_a_secure_cluster_a_vnic_and_a_mounted_disk() -> Resu
             let repeat = format!("{}twinrail {join}.token --if-needed", include_str!("machine.sh"));
             ensure!(run(lab, Some(machine), &repeat)?.starts_with("unchanged"), "{machine} has joined again");
         }
-        let metrics = lab.metrics("d1")?;
+        let metrics =
+            run(lab, Some("d1"), "curl --silent --unix-socket d1/run/twinrail/api.sock http://localhost/metrics")?;
         let insecure: Vec<_> = metrics.lines().filter(|it| it.starts_with("twinrail_insecure")).collect();
         ensure!(!insecure.is_empty() && insecure.iter().all(|it| it.ends_with(" 0.0")), "not secure: {insecure:?}");
         let disk = std::fs::read(array.medium(TARGET, 1))?;

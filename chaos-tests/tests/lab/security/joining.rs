@@ -78,7 +78,7 @@ fn machines_join_by_tokens_a_backup_brings_the_ca_back_and_no_secret_is_told() -
         let restore = format!("cluster restore {run}/backup --yes --config {}", configuration(lab, "d1"));
         std::fs::write(lab.run_dir().join("wrong"), "another passphrase")?;
         lab.cli("d1")?.must_fail(&format!("{restore} --passphrase-file {run}/wrong"), "passphrase")?;
-        lab.cli("d1")?.run(&format!("{restore} --passphrase-file {run}/passphrase"))?;
+        lab.cli("d1")?.run(&format!("{restore} --passphrase-file {run}/operator-passphrase"))?;
         start(lab, "d1")?;
         join_directors(lab)?;
         cli.run("vnic create web-1/eth7 --lan prod --mac-pool macs")?;

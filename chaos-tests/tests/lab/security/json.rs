@@ -39,6 +39,11 @@ pub fn a_token_works_until_it_is_deleted_or_expires(lab: &Lab, root: &Cli) -> Re
     for director in lab.layout.director_names() {
         lab.cli("s1")?.with_endpoint(&lab.endpoint(&director)?).run(&create(director))?;
     }
+    for (options, expected) in [(String::new(), 401), (token_options(&token), 200)] {
+        let found = statuses(lab, "d1", &options, &["/metrics"])?;
+        ensure!(found == [expected], "the metrics answered {found:?}");
+    }
+    a_request_changes_only_what_it_names(lab, root, &token)?;
     let plain = lab.cli("s1")?.with_endpoint(&format!("http://{}", lab.api_address("d1")?));
     plain.must_fail(&create("plain".to_owned()), "only to an https endpoint")?;
     let audit = root.json("cluster audit")?.to_string();
@@ -56,4 +61,19 @@ pub fn a_token_works_until_it_is_deleted_or_expires(lab: &Lab, root: &Cli) -> Re
         }
     }
     Ok(())
+}
+
+fn a_request_changes_only_what_it_names(lab: &Lab, root: &Cli, token: &str) -> Result<()> {
+    root.run("lan update d1 --uplink d1=lan0")?;
+    let body = r#"{"lan": {"name": "lans/d1", "description": "new"}}"#;
+    let options = format!("{} --json '{body}'", token_options(token));
+    for (query, status, description) in
+        [("?validateOnly=true", 200, None), ("?validateonly=true", 400, None), ("", 200, Some("new"))]
+    {
+        let found = statuses(lab, "d1", &options, &[format!("/twinrail.v1.LanService/UpdateLan{query}")])?;
+        let lan = root.json("lan show d1")?;
+        ensure!(found == [status] && lan["description"].as_str() == description, "{query}: {found:?}, {lan}");
+        ensure!(lan.to_string().contains("lan0"), "the uplinks are gone: {lan}");
+    }
+    root.run("lan delete d1").map(drop)
 }

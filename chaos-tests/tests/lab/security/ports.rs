@@ -66,50 +66,51 @@ fn an_agent_without_a_key_or_with_that_of_another_server_gets_nothing() -> Resul
 }
 
 #[test]
-fn a_hello_without_its_seal_or_with_that_of_another_is_counted() -> Result<()> {
+fn the_rails_take_nothing_from_a_machine_without_the_key() -> Result<()> {
     in_lab(Layout::one_director(1), |lab| {
         lab.start_cluster()?;
-        lab.kill("s1")?;
-        let (own, director) = (lab.rail_address("s1", Rail::A)?, lab.rail_address("d1", Rail::A)?);
-        let counts =
-            || ["\"unsealed\"", "\"forged\""].map(|it| metric(lab, "d1", &["frames_dropped", it]).unwrap_or_default());
-        let before = counts();
-        lab.namespace("s1")?.run(|| {
-            let (socket, mut room) = (UdpSocket::bind((own, UDP_RAIL_PORT))?, [0; 2048]);
-            socket.set_read_timeout(Some(SEEN_WITHIN))?;
-            loop {
-                let (length, from) = socket.recv_from(&mut room)?;
-                if let (true, Ok((header, Message::Hello(hello)))) = (from.ip() == director, parse(&room[..length])) {
-                    socket.send_to(&room[..length], (director, UDP_RAIL_PORT))?;
-                    socket.send_to(&[&header.encode()[..], &hello.encode()].concat(), (director, UDP_RAIL_PORT))?;
-                    return Ok(());
-                }
-            }
-        })?;
-        wait_until(SEEN_WITHIN, "both are counted", || Ok(counts() == before.map(|it| it + 1.0)))
+        the_command_port_says_nothing(lab)?;
+        a_hello_without_its_tag_or_with_that_of_another_is_counted(lab)
     })
 }
 
-#[test]
-fn the_command_port_says_nothing_to_one_without_the_key() -> Result<()> {
-    in_lab(Layout::one_director(1), |lab| {
-        lab.start_cluster()?;
-        let address = SocketAddr::new(lab.api_address("d1")?.ip(), 7404);
-        for (sent, cause) in [([b'T'; 64], "unsealed"), ([b'S'; 64], "forged")] {
-            wait_until(SEEN_WITHIN, cause, || {
-                let mut said = Vec::new();
-                lab.namespace("s1")?.run(|| {
-                    let mut stream = TcpStream::connect(address)?;
-                    stream.set_read_timeout(Some(SEEN_WITHIN))?;
-                    _ = stream.write_all(&sent).and_then(|()| stream.read_to_end(&mut said));
-                    Ok(())
-                })?;
-                ensure!(said.is_empty(), "it said {said:?}");
-                Ok(metric(lab, "d1", &["command_streams_refused", cause])? > 0.0)
-            })?;
+fn a_hello_without_its_tag_or_with_that_of_another_is_counted(lab: &mut Lab) -> Result<()> {
+    lab.kill("s1")?;
+    let (own, director) = (lab.rail_address("s1", Rail::A)?, lab.rail_address("d1", Rail::A)?);
+    let counts =
+        || ["\"unsealed\"", "\"forged\""].map(|it| metric(lab, "d1", &["frames_dropped", it]).unwrap_or_default());
+    let before = counts();
+    lab.namespace("s1")?.run(|| {
+        let (socket, mut room) = (UdpSocket::bind((own, UDP_RAIL_PORT))?, [0; 2048]);
+        socket.set_read_timeout(Some(SEEN_WITHIN))?;
+        loop {
+            let (length, from) = socket.recv_from(&mut room)?;
+            if let (true, Ok((header, Message::Hello(hello)))) = (from.ip() == director, parse(&room[..length])) {
+                socket.send_to(&room[..length], (director, UDP_RAIL_PORT))?;
+                socket.send_to(&[&header.encode()[..], &hello.encode()].concat(), (director, UDP_RAIL_PORT))?;
+                return Ok(());
+            }
         }
-        Ok(())
-    })
+    })?;
+    wait_until(SEEN_WITHIN, "both are counted", || Ok(counts() == before.map(|it| it + 1.0)))
+}
+
+fn the_command_port_says_nothing(lab: &Lab) -> Result<()> {
+    let address = SocketAddr::new(lab.api_address("d1")?.ip(), 7404);
+    for (sent, cause) in [([b'T'; 64], "unsealed"), ([b'S'; 64], "forged")] {
+        wait_until(SEEN_WITHIN, cause, || {
+            let mut said = Vec::new();
+            lab.namespace("s1")?.run(|| {
+                let mut stream = TcpStream::connect(address)?;
+                stream.set_read_timeout(Some(SEEN_WITHIN))?;
+                _ = stream.write_all(&sent).and_then(|()| stream.read_to_end(&mut said));
+                Ok(())
+            })?;
+            ensure!(said.is_empty(), "it said {said:?}");
+            Ok(metric(lab, "d1", &["command_streams_refused", cause])? > 0.0)
+        })?;
+    }
+    Ok(())
 }
 
 #[test]

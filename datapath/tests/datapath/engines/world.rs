@@ -120,7 +120,7 @@ impl World {
         let servers =
             (0..self.servers.len()).map(|it| Peer { name: server_name(it), rails: server_rails(it) }).collect();
         let lans = vec![LanPort { lan: lan(), device: "lan0".into() }];
-        let table = DirectorTable { directors, servers, lans, adapters, qos: self.qos.clone() };
+        let table = DirectorTable { directors, servers, lans, adapters, addresses: Vec::new(), qos: self.qos.clone() };
         let report = self.directors[director].datapath.publish(table);
         assert!(report.problems.is_empty(), "{:?}", report.problems);
     }
@@ -214,6 +214,7 @@ fn is_announcement(bytes: &[u8]) -> bool {
 pub fn carried(id: u32, epoch: u64, vlan: VlanMode, server: usize) -> DirectorAdapter {
     let (id, epoch, mac) = (AdapterId(id), Epoch(epoch), mac(id));
     DirectorAdapter {
+        may_claim: Vec::new(),
         id,
         epoch,
         mac,

@@ -3,6 +3,7 @@
 
 mod both_datapaths;
 mod further_macs;
+mod impostors;
 mod kernel;
 mod lab;
 mod moves;

@@ -100,8 +100,8 @@ pub enum ClusterCommand {
     },
     /// Back up the cluster state to a file.
     ///
-    /// Run this on the machine of a running director. The backup contains the SANs' CHAP secrets. In a secure cluster
-    /// the command also writes the certificate authority (CA) to a second file, encrypted with a passphrase.
+    /// Run this on the machine of a running director. The backup contains the SANs' CHAP secrets, and is encrypted if
+    /// there is a passphrase. A secure cluster requires one, and its certificate authority (CA) goes into a second file.
     Backup {
         /// Backup file to write, or - for standard output.
         file: PathBuf,

@@ -10,8 +10,8 @@ use twinrail_proto::domain::{AdminState, Director, DirectorId, DirectorRole, Nam
 use super::rail::check_rails;
 use super::security::{DirectorSecurity, Mode, check_section, folder};
 use super::{
-    Check, DatapathSetting, Namespace, Problem, RailChoice, Rails, Telemetry, TimingSettings, Trial, Verbs,
-    WebhookConfig, check_cluster, check_directors, check_path, problem_if,
+    BackupSettings, Check, DatapathSetting, Namespace, Problem, RailChoice, Rails, Telemetry, TimingSettings, Trial,
+    Verbs, WebhookConfig, check_cluster, check_directors, check_path, problem_if,
 };
 
 /// `twinrail director --config FILE`.
@@ -52,6 +52,8 @@ pub struct DirectorConfig {
     pub vhba: DirectorVhba,
     #[serde(default)]
     pub telemetry: Telemetry,
+    #[serde(default)]
+    pub backup: BackupSettings,
     pub webhook: Option<WebhookConfig>,
     /// Set if a server runs on the same machine.
     pub namespace: Option<Namespace>,
@@ -128,8 +130,9 @@ impl From<&Director> for InitialDirector {
 pub struct Listen {
     #[serde(deserialize_with = "read_api_listener")]
     pub api: SocketAddr,
+    /// A second port for the metrics, without TLS.
     #[serde(deserialize_with = "read_metrics_listener")]
-    pub metrics: SocketAddr,
+    pub metrics: Option<SocketAddr>,
     /// See [`DirectorConfig::socket`].
     pub socket: Option<PathBuf>,
 }
@@ -153,8 +156,8 @@ fn read_api_listener<'de, D: Deserializer<'de>>(text: D) -> Result<SocketAddr, D
     read_listener(&String::deserialize(text)?, API_PORT)
 }
 
-fn read_metrics_listener<'de, D: Deserializer<'de>>(text: D) -> Result<SocketAddr, D::Error> {
-    read_listener(&String::deserialize(text)?, METRICS_PORT)
+fn read_metrics_listener<'de, D: Deserializer<'de>>(text: D) -> Result<Option<SocketAddr>, D::Error> {
+    read_listener(&String::deserialize(text)?, METRICS_PORT).map(Some)
 }
 
 /// The port may be left out.
@@ -167,7 +170,7 @@ fn read_listener<E: Error>(text: &str, port: u16) -> Result<SocketAddr, E> {
 
 impl Default for Listen {
     fn default() -> Self {
-        Self { api: ([0, 0, 0, 0], API_PORT).into(), metrics: ([0, 0, 0, 0], METRICS_PORT).into(), socket: None }
+        Self { api: ([0, 0, 0, 0], API_PORT).into(), metrics: None, socket: None }
     }
 }
 
@@ -264,6 +267,7 @@ impl Check for DirectorConfig {
         ];
         let mut found = check_directors(self.directors.iter().map(|it| (&it.name, Some(it.id), it.rail_a, it.rail_b)));
         found.extend(check_rails(self.rail, &self.verbs).into_iter().chain(single.into_iter().flatten()));
+        found.extend(self.backup.problems().into_iter().flatten());
         found.extend(self.webhook.iter().flat_map(Check::problems));
         found.extend(self.namespace.iter().flat_map(|namespace| namespace.problems(self.rails.addresses(), self.rail)));
         found

@@ -2,6 +2,7 @@
 //! an error, so that a typo never passes for a setting.
 
 mod application;
+mod backup;
 mod check;
 mod director;
 mod drop_ins;
@@ -25,6 +26,7 @@ use twinrail_datapath::{RailsConfig, Tempo};
 use twinrail_proto::domain::{MAX_DIRECTORS, Name, RailAddresses, Timing};
 
 pub use application::ApplicationConfig;
+pub use backup::{BackupSettings, DEFAULT_DATA_DIR};
 pub use check::{CheckConfig, CheckTarget};
 pub use director::{DirectorConfig, DirectorVhba, InitialDirector, Listen};
 pub use drop_ins::Definitions;

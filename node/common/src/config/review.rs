@@ -149,7 +149,8 @@ mod tests {
         let edits = [("1.2:7400", "1.2:74000"), ("id = 3", "id = 1")];
         assert_eq!(fields(DIRECTOR_SAMPLE, &edits).1, "directors[2].api directors.id");
         for sample in [DIRECTOR_SAMPLE, SERVER_SAMPLE] {
-            assert_eq!(fields(sample, &[("\n[security]", "\n")]).1, "security");
+            let expected = format!("{} security", fields(sample, &[]).1);
+            assert_eq!(fields(sample, &[("\n[security]", "\n")]).1, expected.trim());
         }
         let drop_in = "[[applications]]\nname = 'web'\nunit = 'nginx'\nusr = 'www'";
         assert_eq!(fields(drop_in, &[]), ("application", "applications[1].usr".to_owned()));

@@ -4,27 +4,22 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
-use axum::Router;
 use axum::http::{StatusCode, header};
 use axum::response::IntoResponse;
-use axum::routing::get;
+use axum::routing::{MethodRouter, get};
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::text::encode;
 use prometheus_client::encoding::{DescriptorEncoder, EncodeMetric};
 use prometheus_client::metrics::counter::ConstCounter;
 use prometheus_client::metrics::gauge::ConstGauge;
 use prometheus_client::registry::Registry;
-use tokio::net::TcpListener;
 
-/// Serves the collector's numbers until the listener fails.
-pub async fn serve(listener: TcpListener, collector: impl Collector) {
+/// The handler of `GET /metrics`, which anyone who reaches it may call.
+pub fn handler(collector: impl Collector) -> MethodRouter {
     let mut registry = Registry::with_prefix("twinrail");
     registry.register_collector(Box::new(collector));
     let registry = Arc::new(registry);
-    let routes = Router::new().route("/metrics", get(move || scrape(registry.clone())));
-    if let Err(error) = axum::serve(listener, routes).await {
-        tracing::error!(%error, "the metrics server failed");
-    }
+    get(move || scrape(registry.clone()))
 }
 
 async fn scrape(registry: Arc<Registry>) -> impl IntoResponse {

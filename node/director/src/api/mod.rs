@@ -62,7 +62,7 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 
 use axum::middleware::from_fn;
-use axum::routing::get;
+use axum::routing::{MethodRouter, get};
 use http::StatusCode;
 use tonic::service::Routes;
 use tonic_health::server::{HealthReporter, health_reporter};
@@ -84,7 +84,7 @@ struct Api {
 }
 
 /// Everything that the public port serves, and the handle by which the director tells its health.
-pub fn router(cluster: Cluster) -> (Routes, HealthReporter) {
+pub fn router(cluster: Cluster, metrics: MethodRouter) -> (Routes, HealthReporter) {
     let (api, gate) = (
         Api { cluster: cluster.clone(), last_change: Arc::default(), turns: Arc::default() },
         axum::middleware::from_fn_with_state(cluster.clone(), gate::gate),
@@ -114,11 +114,13 @@ pub fn router(cluster: Cluster) -> (Routes, HealthReporter) {
         .add_service(health);
     add_reflection(&mut routes);
     let methods = routes.routes().into_axum_router();
-    // The layers do not apply to the routes that follow them, which need no credentials.
+    let metrics = metrics.route_layer(gate.clone()).route_layer(from_fn(json::convert_errors));
+    // The layers do not apply to the routes that follow them.
     let router = methods
         .layer(from_fn(json::transcode))
         .layer(gate)
         .layer(from_fn(json::accept))
+        .route(crate::metrics::PATH, metrics)
         .route("/openapi.json", get(json::openapi))
         .route("/healthz", get("ok\n"))
         .route("/readyz", get(move || std::future::ready(readiness(&cluster))));

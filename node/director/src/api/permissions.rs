@@ -88,6 +88,9 @@ const TABLE: &[(&str, &str, Need)] = &[
 
 /// `path`: `/twinrail.v1.LanService/CreateLan`
 pub fn need(path: &str) -> Option<Need> {
+    if path == crate::metrics::PATH {
+        return Some(READ);
+    }
     let (service, method) = path.strip_prefix('/')?.split_once('/')?;
     TABLE.iter().find(|it| it.0 == service && it.1.split(' ').any(|it| it == method)).map(|it| it.2)
 }

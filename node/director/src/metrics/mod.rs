@@ -1,6 +1,7 @@
 //! A director's Prometheus metrics: its own, those of its datapath, and those of its vHBAs.
 
 mod cluster;
+pub mod port;
 mod quality;
 
 use std::collections::BTreeMap;
@@ -24,6 +25,8 @@ use super::raft::peers::Vote;
 use super::servers::spares::coverage;
 use super::status::{AdapterCounts, peer_name};
 use super::vhba::Facts;
+
+pub const PATH: &str = "/metrics";
 
 /// Each adapter has a series for these from its start: Prometheus sees no increase in the first sample of a series.
 /// With all causes, there would be fifty series for each adapter.

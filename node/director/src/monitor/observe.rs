@@ -45,7 +45,7 @@ pub fn observe(cluster: &Cluster, answers: BTreeMap<Name, Answer>) -> Observed {
     for director in &status.directors {
         observed.directors.insert(director.name.clone(), director_view(core, director, observed.no_quorum.is_none()));
     }
-    for (name, Answer { servers, sessions, restricted, graces, problems, grades, .. }) in answers {
+    for (name, Answer { servers, sessions, restricted, claims, graces, problems, grades, .. }) in answers {
         observed.graded_paths.extend(graded_paths(ResourceKind::Director, &name, &grades));
         for (profile, left) in graces {
             observed.graces.entry(profile).or_default().insert(name.clone(), left);
@@ -53,6 +53,7 @@ pub fn observe(cluster: &Cluster, answers: BTreeMap<Name, Answer>) -> Observed {
         observed.servers.extend(servers);
         observed.sessions.extend(sessions);
         observed.restricted.extend(restricted);
+        observed.claims.extend(claims);
         observed.directors.entry(name).and_modify(|director| director.problems.extend(problems));
     }
     for (server, report) in &observed.servers {

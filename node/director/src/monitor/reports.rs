@@ -6,6 +6,7 @@ use std::time::Duration;
 use futures::future::join_all;
 use serde::{Deserialize, Serialize};
 use twinrail_datapath::Machine;
+use twinrail_datapath::{RefusedClaim, monotonic_ns};
 use twinrail_proto::domain::{AdapterId, ClusterProblem, Name, PathGrades, Profile, Rail, Vhba};
 use twinrail_proto::grpc::convert::read_path_grades;
 use twinrail_proto::grpc::internal::v1::Lun;
@@ -16,7 +17,9 @@ use twinrail_raft_store::state::{State, Versioned};
 use super::shared::Snapshot;
 use crate::calls::cluster::Cluster;
 use crate::core::Core;
-use crate::problems::observed::{Application, Cause, DiskCounters, ProfileReport, ServerReport, Session, Verdict};
+use crate::problems::observed::{
+    Application, Cause, Claim, DiskCounters, ProfileReport, ServerReport, Session, Verdict,
+};
 use crate::problems::profiles::network_of;
 use crate::raft::{MAX_MESSAGE, decode, encode};
 use crate::servers::devices::missing_luns;
@@ -25,6 +28,8 @@ use crate::servers::lun_rules::write_refusal;
 
 /// A director answers from memory.
 const TIMEOUT: Duration = Duration::from_secs(1);
+/// A host repeats its claim only when it has traffic.
+const CLAIM_COUNTS_FOR: Duration = Duration::from_secs(300);
 /// They share one problem. `vhba show` has the others.
 const MAX_SAN_WARNINGS: usize = 3;
 
@@ -45,6 +50,7 @@ pub struct Answer {
     pub servers: BTreeMap<Name, ServerReport>,
     pub sessions: BTreeMap<AdapterId, Session>,
     pub restricted: BTreeMap<AdapterId, Verdict>,
+    pub claims: Vec<Claim>,
     /// The remaining grace of each profile for which the director has a server lease.
     pub graces: BTreeMap<Name, Duration>,
     /// Problems of the director that its peers do not learn otherwise.
@@ -86,6 +92,7 @@ pub fn answer(cluster: &Cluster, servers: &BTreeSet<Name>) -> Answer {
         |cause: &Cause| matches!(cause.reason(), Reason::TimingOverridden | Reason::OldNameInConfiguration);
     let settings = cluster.own_problems().into_iter().map(Cause::from).filter(is_setting);
     let webhook = core.monitor.webhook_error.lock().clone().map(|text| Cause::new(Reason::WebhookFailed, text));
+    let backup = core.monitor.backup_error.lock().clone().map(|text| Cause::new(Reason::BackupFailed, text));
     let graces = cluster.graces_left(&cluster.local_state());
     let restricted = core.monitor.restricted.lock().clone();
     Answer {
@@ -94,10 +101,17 @@ pub fn answer(cluster: &Cluster, servers: &BTreeSet<Name>) -> Answer {
         grades: own_grades(core),
         sessions: sessions(core),
         restricted,
-        problems: settings.chain(webhook).chain(san_warnings(core)).collect(),
+        claims: recent_claims(core),
+        problems: settings.chain(webhook).chain(backup).chain(san_warnings(core)).collect(),
         version: core.monitor.snapshot().version,
         no_quorum: None,
     }
+}
+
+fn recent_claims(core: &Core) -> Vec<Claim> {
+    let since = monotonic_ns().saturating_sub(CLAIM_COUNTS_FOR.as_nanos() as u64);
+    let recent = core.frames.refused_claims().into_iter().filter(|claim| claim.at >= since);
+    recent.map(|RefusedClaim { claimant, address, owner, .. }| Claim { claimant, address, owner }).collect()
 }
 
 fn own_grades(core: &Core) -> Vec<(Name, Rail, PathGrades)> {

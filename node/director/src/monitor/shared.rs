@@ -32,6 +32,7 @@ pub(super) struct Snapshot {
 pub struct Monitor {
     pub(super) current: Mutex<Current>,
     pub(super) webhook_error: Mutex<Option<String>>,
+    pub(super) backup_error: Mutex<Option<String>>,
     /// Of the vNICs whose home is this director: see `Observed::restricted`.
     pub(crate) restricted: Mutex<BTreeMap<AdapterId, Verdict>>,
 }
@@ -62,6 +63,11 @@ impl Monitor {
 
     pub fn set_webhook_error(&self, error: Option<String>) {
         *self.webhook_error.lock() = error;
+    }
+
+    /// Returns the previous error.
+    pub fn set_backup_error(&self, error: Option<String>) -> Option<String> {
+        std::mem::replace(&mut self.backup_error.lock(), error)
     }
 
     pub fn list(&self, state: &State, with_cleared: bool) -> v1::ProblemList {

@@ -1,6 +1,6 @@
 //! The problems of the cluster, its directors and its servers.
 
-use twinrail_proto::domain::{AdminState, Name, ResourceKey, ResourceKind, Severity};
+use twinrail_proto::domain::{AdminState, DirectorRole, Name, ResourceKey, ResourceKind, SanKind, Severity};
 use twinrail_proto::grpc::convert::resource_name;
 use twinrail_proto::grpc::v1::Reason;
 use twinrail_raft_store::state::{State, Vocabulary};
@@ -40,6 +40,7 @@ pub fn check_directors(state: &State, observed: &Observed, findings: &mut Findin
         for network in director.uplinks.keys() {
             add_uplink(Severity::Warning, name, network, observed, findings);
         }
+        add_missing_uplinks(state, name, findings);
         if state.directors().get(name).is_some_and(|director| director.value.admin_state == AdminState::Drained) {
             let adapters = state.profiles().values().flat_map(|profile| profile.value.adapters());
             let text = match adapters.filter(|adapter| adapter.home.director.as_ref() == Some(name)).count() {
@@ -49,6 +50,31 @@ pub fn check_directors(state: &State, observed: &Observed, findings: &mut Findin
             findings.add(Severity::Info, &subject, Reason::DirectorDrained, text);
         }
     }
+}
+
+/// The removal of a director removes its uplinks, and its replacement may have other ports. A director that has only
+/// LANs or only SANs may be meant to.
+fn add_missing_uplinks(state: &State, name: &Name, findings: &mut Findings) {
+    if state.directors().get(name).is_none_or(|director| director.value.role == DirectorRole::Witness) {
+        return;
+    }
+    let lans = state.lans().values().map(|lan| &lan.value);
+    let sans = state.sans().values().map(|san| &san.value);
+    let has_lan = lans.clone().any(|lan| lan.uplinks.contains_key(name));
+    let has_san = sans.clone().any(|san| san.is_reached_by(name));
+    let lans = lans.filter(|lan| !has_lan && !lan.uplinks.is_empty()).map(|lan| ("lan", &lan.name));
+    let sans = sans.filter(|san| !has_san && matches!(san.kind, SanKind::Iscsi { .. } | SanKind::Fc { .. }));
+    let missing: Vec<_> = lans.chain(sans.map(|san| ("san", &san.name))).collect();
+    let Some((noun, first)) = missing.first() else { return };
+    let networks: Vec<_> = missing.iter().map(|(noun, network)| format!("{} {network}", noun.to_uppercase())).collect();
+    let text =
+        format!("director {name} has no uplink to {}, so it cannot replace another director", networks.join(", "));
+    let severity = if has_lan || has_san { Severity::Info } else { Severity::Warning };
+    findings.add(severity, &resource_name(ResourceKind::Director, name), Reason::NoUplinks, text).next_step = Some(
+        format!(
+            "Apply the cluster file again, or add each uplink as in `twinrail {noun} update {first} --uplink {name}=PORT`."
+        ),
+    );
 }
 
 /// Adds the fault of this uplink, if it has one. If several directors are running and none reaches the network, the

@@ -47,6 +47,7 @@ pub struct Observed {
     pub failing_disks: BTreeMap<AdapterId, Cause>,
     /// The vNICs whose restrictions are not known to let traffic pass.
     pub restricted: BTreeMap<AdapterId, Verdict>,
+    pub claims: Vec<Claim>,
     pub lan_faults: Vec<LanFault>,
     /// For each network that has an adapter without a home: the obstacle at each director.
     pub homeless: BTreeMap<ResourceKey, String>,
@@ -214,4 +215,12 @@ impl ProfileReport {
     pub fn director_in_use<'a>(&'a self, adapter: &Adapter<'a>) -> Option<&'a Name> {
         self.stand_ins.get(&adapter.id).or(adapter.home.director.as_ref())
     }
+}
+
+/// A director has recently dropped a vNIC's claim to the IP address of another one.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub struct Claim {
+    pub claimant: AdapterId,
+    pub address: std::net::IpAddr,
+    pub owner: AdapterId,
 }

@@ -23,7 +23,7 @@ use twinrail_proto::grpc::internal::v1::backup_service_server::BackupService;
 use twinrail_proto::grpc::internal::v1::{Payload, ReadBackupRequest};
 use twinrail_raft_store::store::{Backup, BackupError};
 
-use super::ca_file::{CaFile, CaFileError, Place};
+use super::ca_file::{CaFile, CaFileError};
 use super::report::Report;
 use crate::access::caller::Caller;
 use crate::access::start::{KeysError, read_keys};
@@ -94,12 +94,17 @@ pub fn back_up(
     Box::pin(async move {
         let security = read_keys(&config)?;
         let beside = Some(file).filter(|it| !is_stream(it));
-        let ca = security.keys.as_ref().map(|keys| Place::of(&ca, beside).map(|place| (place, keys))).transpose()?;
+        let ca_path = ca.path(beside, security.keys.is_some())?;
+        let passphrase = ca.passphrase()?;
+        if ca_path.is_some() && !passphrase.is_given() {
+            return Err(CaFileError::NoPassphrase.into());
+        }
         let contents = fetch(&config.cluster, &security.dial(), config.rails.addresses().on(Rail::A), false).await?;
         let Revision(revision) = Backup::read(&contents)?.revision();
         let (cluster, name) = (&config.cluster, file.display().to_string());
         check_target(file).map_err(|source| TakeError::Write { file: name.clone(), source })?;
-        let ca_path = ca.as_ref().map(|(place, _)| place.path.as_path());
+        let contents = passphrase.encrypt(contents);
+        let ca_path = ca_path.as_deref();
         let to_stderr = is_stream(file) || ca_path.is_some_and(is_stream);
         let fields = json!({
             "cluster": cluster,
@@ -115,21 +120,23 @@ pub fn back_up(
             );
             return Ok(Report::new(text, fields));
         }
-        let written = if is_stream(file) { write_stream(file, &contents) } else { write_private(file, &contents) };
-        written.map_err(|source| TakeError::Write { file: name.clone(), source })?;
-        let mut done = format!(
-            "backed up cluster {cluster} at revision {revision} to {name}. The backup contains SAN secrets, so keep \
-             it private"
-        );
-        if let Some((Place { path, passphrase }, keys)) = ca {
-            let (name, encrypted) = (path.display().to_string(), keys.authorities().encrypt(&passphrase));
-            let written =
-                if is_stream(&path) { write_stream(&path, &encrypted) } else { write_private(&path, &encrypted) };
-            written.map_err(|source| TakeError::Write { file: name.clone(), source })?;
-            done += &format!(". The encrypted CA key is in {name}; `restore` needs both files and the passphrase");
+        write(file, &contents)?;
+        let mut done = format!("backed up cluster {cluster} at revision {revision} to {name}. ");
+        done += match passphrase.is_given() {
+            true => "The backup is encrypted, so keep the passphrase",
+            false => "The backup contains SAN secrets, so keep it private",
+        };
+        if let Some((path, keys)) = ca_path.zip(security.keys) {
+            write(path, &passphrase.encrypt(keys.authorities().backup()))?;
+            done += &format!(". The encrypted CA key is in {}; `restore` needs both files", path.display());
         }
         Ok(Report { text: done, fields, to_stderr })
     })
+}
+
+fn write(file: &Path, contents: &[u8]) -> Result<(), TakeError> {
+    let written = if is_stream(file) { write_stream(file, contents) } else { write_private(file, contents) };
+    written.map_err(|source| TakeError::Write { file: file.display().to_string(), source })
 }
 
 /// Standard output, a pipe or a device: only a regular file can be replaced.
@@ -183,7 +190,7 @@ fn check_target(file: &Path) -> io::Result<()> {
 }
 
 /// Replaces the file atomically, with mode 0600. Follows a symbolic link.
-fn write_private(file: &Path, contents: &[u8]) -> io::Result<()> {
+pub(super) fn write_private(file: &Path, contents: &[u8]) -> io::Result<()> {
     let file = &std::fs::canonicalize(file).unwrap_or_else(|_| file.to_owned());
     // Not derived from the file's name, which may already have the maximum length.
     let unfinished = file.with_file_name(format!("twinrail-backup-{}.unfinished", std::process::id()));

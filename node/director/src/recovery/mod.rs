@@ -2,6 +2,7 @@
 //!
 //! ```text
 //!   backup       writes the state to a file
+//!   schedule     does that every hour
 //!   recover      turns a surviving store or a backup into a cluster with one voter
 //!   probe        probes the other directors
 //!   decision     decides from their answers whether to keep the local store
@@ -19,3 +20,4 @@ pub mod probe;
 pub mod recover;
 pub mod rejoin;
 pub mod report;
+pub mod schedule;

@@ -19,7 +19,7 @@ use twinrail_raft_store::store::{Backup, BackupError, Identity, Known, StoreErro
 use twinrail_security::Authorities;
 
 use super::backup::is_stream;
-use super::ca_file::{CaFile, CaFileError, Place};
+use super::ca_file::{CaFile, CaFileError};
 use super::probe;
 use super::report::Report;
 use crate::access::security::Security;
@@ -74,8 +74,6 @@ pub enum RecoverError {
     Ask(#[from] io::Error),
     #[error("nothing was changed: cannot use {file}: {source}")]
     Backup { file: String, source: BackupError },
-    #[error("nothing was changed: cannot read {file}: {source}")]
-    Read { file: String, source: io::Error },
     #[error(transparent)]
     Store(#[from] StoreError),
     #[error(transparent)]
@@ -129,7 +127,8 @@ pub fn restore(
     Box::pin(async move {
         let name = || file.display().to_string();
         let source = if file == Path::new("-") { Path::new("/dev/stdin") } else { file };
-        let contents = std::fs::read(source).map_err(|source| RecoverError::Read { file: name(), source })?;
+        let passphrase = ca.passphrase()?;
+        let contents = passphrase.open(source)?;
         let unusable = |source| RecoverError::Backup { file: name(), source };
         let backup = Backup::read(&contents).map_err(unusable)?;
         let all: Vec<Director> = backup.directors().cloned().collect();
@@ -142,7 +141,7 @@ pub fn restore(
         let with_grace = backup.others_with_grace(&identity);
         let known = Known { voters: all.iter().map(|it| it.id.0).collect(), all, with_grace };
         let beside = Some(file).filter(|it| !is_stream(it));
-        let authority = config.mode().has_keys().then(|| Place::of(&ca, beside)?.read()).transpose()?;
+        let authority = ca.path(beside, config.mode().has_keys())?.map(|path| passphrase.open_ca(path)).transpose()?;
         let (authority, ca_note) = authority.map(|it| newer_of(&config, it)).unzip();
         let security = security_with(&config, authority)?;
         let running = refuse_where_enough_are_left(&config, &security.dial(), &known, 0).await?;

@@ -3,7 +3,7 @@
 
 use twinrail_datapath::{
     Counters, DatapathKind, DirectorDatapath, DirectorTable, Filter, Grant, PathState, PeerPaths, PublishReport,
-    QosClass, QosStatus, RuleMatches, Tempo,
+    QosClass, QosStatus, RefusedClaim, RuleMatches, Tempo,
 };
 use twinrail_proto::domain::{AdapterId, UplinkState};
 
@@ -36,6 +36,10 @@ pub trait FramePath: Send + Sync + 'static {
     /// The vNIC's filter, if it has one, and what its rules have matched.
     fn rule_matches(&self, _adapter: AdapterId) -> Option<(Filter, RuleMatches)> {
         None
+    }
+
+    fn refused_claims(&self) -> Vec<RefusedClaim> {
+        Vec::new()
     }
 
     fn datapath_kind(&self) -> DatapathKind;
@@ -91,6 +95,10 @@ impl FramePath for DirectorDatapath {
 
     fn rule_matches(&self, adapter: AdapterId) -> Option<(Filter, RuleMatches)> {
         Self::rule_matches(self, adapter)
+    }
+
+    fn refused_claims(&self) -> Vec<RefusedClaim> {
+        Self::refused_claims(self)
     }
 
     fn datapath_kind(&self) -> DatapathKind {

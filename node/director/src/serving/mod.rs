@@ -7,6 +7,7 @@
 //!   timing    gives the cluster's timing to the datapath
 //! ```
 
+mod addresses;
 pub mod filters;
 pub mod frame_path;
 pub mod grace;

@@ -6,6 +6,7 @@ use twinrail_datapath::{AdapterQos, Carry, DirectorAdapter, DirectorTable, LanPo
 use twinrail_proto::domain::{Adapter, AdapterId, AdapterKind, Name, Profile, TrafficState, Vnic};
 use twinrail_raft_store::state::{Link, State};
 
+use super::addresses;
 use super::filters::Filters;
 use crate::raft::members::Members;
 
@@ -23,6 +24,7 @@ pub fn director_table(state: &State, members: &Members, own: &Name, stands_by: b
         directors: directors.map(|(name, member)| Peer { name: name.clone(), rails: member.rails }).collect(),
         servers: servers.map(|(name, rails)| Peer { name: name.clone(), rails }).collect(),
         lans: lans.map(|(lan, device)| LanPort { lan: lan.clone(), device: device.clone() }).collect(),
+        addresses: addresses::owned(state),
         qos: Some(qos_table(state, own, &adapters)),
         adapters,
     }
@@ -76,6 +78,7 @@ fn adapters<'a>(
             lan: it.settings.lan.clone(),
             vlan: it.settings.vlan.clone(),
             filter: filters.of(it),
+            may_claim: addresses::claimable(profile, it),
             server: server.clone(),
             state,
         })

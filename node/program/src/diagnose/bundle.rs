@@ -1,9 +1,10 @@
 //! `support-bundle`. It reads neither the store nor key directories, and the API never returns CHAP secrets.
 
 use std::fs::File;
-use std::io::{self, Write};
-use std::net::{SocketAddr, TcpStream};
+use std::io::{self, Read, Write};
+use std::net::TcpStream;
 use std::os::unix::fs::OpenOptionsExt;
+use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
@@ -11,7 +12,7 @@ use clap::Subcommand;
 use flate2::Compression;
 use flate2::write::GzEncoder;
 use twinrail_cli::{Client, Options};
-use twinrail_common::config;
+use twinrail_common::config::{self, DirectorConfig};
 use twinrail_common::process::version;
 
 use super::doctor;
@@ -73,7 +74,7 @@ fn machine(configs: &Configs) -> Vec<Entry> {
                 let network = SYSTEM.iter().filter(|(name, _)| ["addresses", "routes", "qdiscs"].contains(name));
                 entries.extend(network.map(|(name, line)| (format!("director-{name}.txt"), run_line(line))));
             }
-            entries.push(("metrics.txt".to_owned(), metrics(director.listen.metrics).map_err(|it| it.to_string())));
+            entries.push(("metrics.txt".to_owned(), metrics(&director).map_err(|it| it.to_string())));
         }
     }
     entries
@@ -118,9 +119,19 @@ fn settings(path: &Path) -> Result<String, String> {
     Ok(table.to_string())
 }
 
-fn metrics(address: SocketAddr) -> io::Result<String> {
-    let mut stream = TcpStream::connect_timeout(&address, METRICS_TIMEOUT)?;
+/// A secure director has a socket, and an open one answers HTTP on its port.
+fn metrics(director: &DirectorConfig) -> io::Result<String> {
+    if let Some(socket) = director.socket() {
+        let stream = UnixStream::connect(socket)?;
+        stream.set_read_timeout(Some(METRICS_TIMEOUT))?;
+        return scrape(stream);
+    }
+    let stream = TcpStream::connect_timeout(&director.listen.api, METRICS_TIMEOUT)?;
     stream.set_read_timeout(Some(METRICS_TIMEOUT))?;
+    scrape(stream)
+}
+
+fn scrape(mut stream: impl Read + Write) -> io::Result<String> {
     stream.write_all(b"GET /metrics HTTP/1.0\r\n\r\n")?;
     Ok(io::read_to_string(stream)?.split_once("\r\n\r\n").unwrap_or_default().1.to_owned())
 }

@@ -140,7 +140,9 @@ fn role(findings: &mut Findings, path: &Path) {
             Ok(visit) => visit,
             Err(error) => return findings.add(Error, "namespace", error.to_string()),
         };
-        own_ports(findings, &[director.listen.api.port(), director.listen.metrics.port(), INTERNAL_PORT, COMMAND_PORT]);
+        let mut ports = vec![director.listen.api.port(), INTERNAL_PORT, COMMAND_PORT];
+        ports.extend(director.listen.metrics.map(|address| address.port()));
+        own_ports(findings, &ports);
         let others = other_directors(&director);
         if others.is_empty() {
             findings.add(Warning, "configuration", "no other director is known, so no paths were checked");

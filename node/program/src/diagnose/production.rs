@@ -35,7 +35,7 @@ pub fn examine(configs: &Configs, findings: &mut Findings) {
         if let Ok(director) = config::load_director(&path) {
             machine("director", director.mode(), director.rails.addresses(), findings);
             store(&director, findings);
-            backups(findings);
+            backups(&director, findings);
             redundancy::examine(&director, findings);
         } else if let Ok(server) = config::read(&path).and_then(|text| config::parse_server(&path, &text)) {
             machine("server", server.mode(), server.rails.addresses(), findings);
@@ -116,20 +116,11 @@ fn median_sync(directory: &Path) -> io::Result<Duration> {
     Ok(times[times.len() / 2])
 }
 
-fn backups(findings: &mut Findings) {
-    let problem = if !is_enabled("twinrail-backup.timer") {
-        Some("twinrail-backup.timer is not enabled: see docs/how-to/recovery.md")
-    } else if run_line("systemctl is-failed twinrail-backup.service").is_ok() {
-        Some("the last backup failed: see `journalctl -u twinrail-backup`")
-    } else {
-        None
-    };
-    findings.report(
-        Warning,
-        "backups",
-        "the timer is enabled, and its service has not failed",
-        problem.map(Into::into),
-    );
+/// The director itself reports a backup that fails.
+fn backups(director: &DirectorConfig, findings: &mut Findings) {
+    let directory = director.backup.directory(&director.data_dir);
+    let off = (director.backup.keep_days == 0).then(|| "`keep_days = 0` in [backup] switches them off".to_owned());
+    findings.report(Warning, "backups", &format!("the director backs up to {}", directory.display()), off);
 }
 
 #[cfg(test)]

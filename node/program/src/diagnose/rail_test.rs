@@ -10,7 +10,9 @@ use std::time::{Duration, Instant};
 use rustix::net::sockopt::{self, Ipv4PathMtuDiscovery, Ipv6PathMtuDiscovery};
 use twinrail_common::config::INTERNAL_PORT;
 use twinrail_datapath::rail::verbs::VerbsConfig;
-use twinrail_datapath::{beacon_group, beacon_group_v6, device_of_address, interface_index, mtu_of_address};
+use twinrail_datapath::{
+    beacon_group, beacon_group_v6, device_of_address, interface_index, mark_control, mtu_of_address,
+};
 use twinrail_proto::domain::{Rail, RailAddresses};
 use twinrail_proto::rail::command::COMMAND_PORT;
 use twinrail_proto::rail::{ClusterTag, TUNNEL_PORT, UDP_RAIL_PORT};
@@ -191,6 +193,8 @@ impl Sockets {
         let any = if own.is_ipv4() { IpAddr::from(Ipv4Addr::UNSPECIFIED) } else { Ipv6Addr::UNSPECIFIED.into() };
         let tunnel = bind((any, TUNNEL_PORT).into())?;
         let sender = bind((own, 0).into())?;
+        // The table that an agent has left lets only such datagrams reach the tunnel's port.
+        mark_control(&sender)?;
         let cluster = ClusterTag(0);
         let group = match own {
             IpAddr::V4(own) => {

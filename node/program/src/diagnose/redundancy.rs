@@ -69,9 +69,7 @@ impl Cluster {
     /// The cluster's grace does not cover all profiles: those that ask for a spare do not inherit it.
     fn grace(&self) -> Option<String> {
         if duration(&self.status["quorumGrace"]).is_zero() {
-            return Some(
-                "traffic stops if the quorum is lost: consider `twinrail cluster update --quorum-grace 7d`".into(),
-            );
+            return Some("traffic stops if the quorum is lost: run `twinrail cluster update --quorum-grace 7d`".into());
         }
         let stopping = number(&self.status["graceStatus"]["stopping"]);
         (stopping > 0).then(|| {

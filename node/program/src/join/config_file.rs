@@ -33,7 +33,7 @@ impl Machine {
         );
         let mut text = self.common("director", &keys);
         if self.rails.a.is_ipv6() || directors.iter().any(|it| it.api.starts_with('[')) {
-            text += "\n[listen]\napi = \"[::]\"\nmetrics = \"[::]\"\n";
+            text += "\n[listen]\napi = \"[::]\"\n";
         }
         text += "\n# The directors to contact with an empty store. Later ones are learned from the cluster.";
         text.extend(directors.iter().map(full_entry));

@@ -9,7 +9,7 @@ use clap::{Args, ValueEnum};
 use futures::future::LocalBoxFuture;
 use rustix::process::{Pid, Signal, kill_process};
 use twinrail_cli::Options;
-use twinrail_common::config::{self, DIRECTOR_FILE, DirectorConfig, InitialDirector};
+use twinrail_common::config::{self, DEFAULT_DATA_DIR, DIRECTOR_FILE, DirectorConfig, InitialDirector};
 use twinrail_common::rails::route_check;
 use twinrail_director::{Membership, membership};
 use twinrail_proto::domain::api_address::{self, API_SOCKET};
@@ -26,7 +26,6 @@ use super::redeem::{Done, Given, JoinError, cannot};
 use super::{pools, unit};
 use crate::namespace::Draft;
 
-const DATA_DIR: &str = "/var/lib/twinrail";
 const UNIT_CANNOT_WRITE: [&str; 7] = ["/boot", "/etc", "/home", "/root", "/tmp", "/usr", "/var/tmp"];
 const BOOTSTRAP_TIMEOUT: Duration = Duration::from_secs(60);
 const POLL: Duration = Duration::from_millis(100);
@@ -52,6 +51,9 @@ pub struct DirectorInit {
     /// Use RDMA for disk data and frames, without the kernel datapath. Machines that join adopt this setting.
     #[arg(long)]
     verbs: bool,
+    /// Which rail traffic is authenticated. Machines that join adopt this setting.
+    #[arg(long, value_enum, value_name = "WHAT", default_value_t = Protection::Control)]
+    protect: Protection,
     /// Time for which vNICs and disks continue without a quorum, or 0. See `twinrail cluster update`.
     #[arg(long, value_name = "TIME", default_value_t = QuorumGrace::DEFAULT)]
     quorum_grace: QuorumGrace,
@@ -95,6 +97,14 @@ pub struct Joining {
     pub setup: Setup,
 }
 
+#[derive(Clone, Copy, PartialEq, ValueEnum)]
+enum Protection {
+    /// Everything but frames and data that is sent by RDMA. Choose this if only Twinrail's machines reach the rails.
+    Control,
+    /// Those too, at a cost in throughput.
+    Frames,
+}
+
 #[derive(Clone, Copy, ValueEnum)]
 enum Role {
     Active,
@@ -107,8 +117,18 @@ pub fn init_director(arguments: DirectorInit, options: &Options) -> LocalBoxFutu
     let is_confirmed = options.skips_confirmation();
     let if_needed = options.if_needed();
     Box::pin(async move {
-        let DirectorInit { cluster, name, rail_a: a, rail_b: b, rdma_disks, verbs, quorum_grace, pools, setup } =
-            arguments;
+        let DirectorInit {
+            cluster,
+            name,
+            rail_a: a,
+            rail_b: b,
+            rdma_disks,
+            verbs,
+            protect,
+            quorum_grace,
+            pools,
+            setup,
+        } = arguments;
         if if_needed
             && let Ok(present) = config::load_director(&setup.config)
             && present.cluster == cluster.as_str()
@@ -122,7 +142,7 @@ pub fn init_director(arguments: DirectorInit, options: &Options) -> LocalBoxFutu
             name,
             rails,
             transports: [transport(verbs, rdma_disks); 2],
-            protects_frames: false,
+            protects_frames: protect == Protection::Frames,
             aes_gcm: false,
         };
         let draft = setup.prepare(&machine, is_confirmed)?;
@@ -141,15 +161,20 @@ pub fn init_director(arguments: DirectorInit, options: &Options) -> LocalBoxFutu
             )));
         }
         let temporary = machine.director(&config.data_dir, false, &config.directors)?;
-        let temporary = format!("initial_quorum_grace = \"{quorum_grace}\"\n{temporary}");
+        let temporary = format!("initial_quorum_grace = \"{quorum_grace}\"\n{temporary}[backup]\nkeep_days = 0\n");
         let warnings = bootstrap(&temporary, &config.data_dir, configure(pools)).await?;
         let next = setup.finish(&machine, &config.directors, draft)?;
         warnings.iter().for_each(|warning| eprintln!("warning: {warning}"));
         // If the unit was started, this waits until the cluster accepts commands.
         registered_store().await;
         Ok(Done::Changed(format!(
-            "created cluster {}; {next}. For each further director, run `twinrail token create --director NAME` here",
-            machine.cluster
+            "created cluster {}; {next}. For each further director, run `twinrail token create --director NAME` here.\n\
+             Each director backs up the cluster to {} once an hour. To keep a copy off the machines, write a \
+             passphrase to {}, store it elsewhere too, and copy that directory regularly: see \
+             docs/how-to/recovery.md",
+            machine.cluster,
+            config.backup.directory(&config.data_dir).display(),
+            config.path.with_file_name("passphrase").display()
         )))
     })
 }
@@ -238,7 +263,7 @@ impl Joining {
 
 impl Setup {
     fn data_dir(&self) -> &Path {
-        self.data_dir.as_deref().unwrap_or(DATA_DIR.as_ref())
+        self.data_dir.as_deref().unwrap_or(DEFAULT_DATA_DIR.as_ref())
     }
 
     fn prepare(&self, machine: &Machine, is_confirmed: bool) -> Result<Option<Draft>, JoinError> {

@@ -111,7 +111,7 @@ fn fail(lab: &Lab, machines: &mut Containers, clients: &mut [Client], victim: &s
 /// The writer's pages can reach the array only through the director on its own machine.
 fn fill_with_dirty_pages(lab: &Lab, m1: &Container, clients: &mut [Client]) -> Result<()> {
     let lapses = || {
-        m1.run("exec 3<> /dev/tcp/10.71.1.1/7401; printf 'GET /metrics HTTP/1.0\\r\\n\\r\\n' >&3; grep ^twinrail_lease_lapses <&3")
+        m1.run("twinrail support-bundle lapses.tar.gz >&2; tar -xOf lapses.tar.gz --wildcards '*/metrics.txt' | grep ^twinrail_lease_lapses; rm lapses.tar.gz")
     };
     let is_at_d1 = || Ok::<_, anyhow::Error>(json(m1, "vhba show db1/hba0")?["home"]["director"] == "directors/d1");
     if !is_at_d1()? {

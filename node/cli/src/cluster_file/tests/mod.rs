@@ -226,7 +226,12 @@ proptest! {
         let mut fake = Fake::new(&["d1"]);
         fake.run(&planned(&file, &fake));
         let text = exported(&fake, true);
-        prop_assert_eq!(&text, &write(&file));
+        let mut stated = super::on_failure::complete(&file, &ClusterFile::default());
+        super::on_failure::state_in_export(&mut stated);
+        prop_assert_eq!(&text, &write(&stated));
         prop_assert!(changes(&planned(&read(&text), &fake)).is_empty());
+        let mut rebuilt = Fake::new(&["d1"]);
+        rebuilt.run(&planned(&read(&text), &rebuilt));
+        prop_assert_eq!(exported(&rebuilt, true), text);
     }
 }

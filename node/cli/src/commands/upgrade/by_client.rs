@@ -121,7 +121,7 @@ fn new_id() -> String {
     uuid::Uuid::new_v4().to_string()
 }
 
-async fn inspect(session: &Session, director: &str) -> Result<v1::RestartDirectorResponse, Failure> {
+pub(super) async fn inspect(session: &Session, director: &str) -> Result<v1::RestartDirectorResponse, Failure> {
     let request = v1::RestartDirectorRequest { name: director.to_owned(), validate_only: true, ..Default::default() };
     Ok(session.directors().restart_director(session.ask(request)).await?.into_inner())
 }

@@ -3,6 +3,7 @@
 //! The leader does the work, and the command follows its task. For clusters without tasks, see [`by_client`].
 
 mod by_client;
+mod changed_defaults;
 
 use std::time::Duration;
 
@@ -34,6 +35,7 @@ impl Upgrade {
         }
         let session = &session.with_all_directors().await;
         let cluster = cluster(session).await?;
+        changed_defaults::print(session, &cluster).await;
         let knows_tasks = cluster.problem_list.is_some();
         let restarted = if knows_tasks && let Some(task) = running_task(session).await? {
             eprintln!("an upgrade is already running");

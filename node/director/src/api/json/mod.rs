@@ -25,8 +25,7 @@ use tonic::{Code, Status};
 use twinrail_proto::grpc::openapi;
 use twinrail_proto::grpc::transcode::Method;
 
-use response::JSON;
-pub use response::Refusal;
+use response::{JSON, Refusal};
 
 /// The limit of a gRPC request.
 const MAX_BODY: usize = 4 << 20;
@@ -87,6 +86,11 @@ async fn accept_json(mut request: Request, next: Next) -> Response {
             return response;
         }
     };
+    convert_errors(request, next).await
+}
+
+/// Gives a gRPC status the form of an HTTP error.
+pub async fn convert_errors(request: Request, next: Next) -> Response {
     let response = next.run(request).await;
     Status::from_header_map(response.headers()).map_or(response, |status| Refusal::from(status).into_response())
 }

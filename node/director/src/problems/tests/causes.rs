@@ -1,7 +1,7 @@
 //! Each fault is listed once, at its cause.
 
 use twinrail_failover::Moment;
-use twinrail_proto::domain::{AdapterId, Director, Rail, ResourceKind};
+use twinrail_proto::domain::{AdapterId, Director, DirectorId, Rail, ResourceKind};
 use twinrail_proto::grpc::v1::Reason;
 use twinrail_raft_store::state::{Operation, ServiceAction, State};
 
@@ -93,6 +93,30 @@ fn a_fault_is_critical_only_if_a_profile_depends_on_it() {
     let without = |director| after(|observed| drop(observed.directors.insert(name(director), dead.clone())));
     assert_eq!(without("d3"), ["Warning directors/d3 DirectorUnreachable"]);
     assert_eq!(without("d1"), ["Critical directors/d1 DirectorUnreachable a"]);
+}
+
+#[test]
+fn a_replaced_director_is_a_problem_until_it_has_its_uplinks() {
+    let mut state = cluster();
+    let director = Director { id: DirectorId(4), ..state.directors()[&name("d3")].value.clone() };
+    apply(&mut state, Operation::DeleteDirector { name: name("d3"), if_match: None });
+    apply(&mut state, Operation::CreateDirector(director));
+    let listed = |state: &State| {
+        let mut problems = settled(&detect(state, &healthy(state)));
+        problems.retain(|problem| problem.contains("directors/"));
+        problems
+    };
+    assert_eq!(listed(&state), ["Warning directors/d3 NoUplinks"]);
+    let mut lan = state.lans()[&name("prod")].value.clone();
+    lan.uplinks.insert(name("d3"), "lan0".to_owned());
+    apply(&mut state, Operation::UpdateLan { lan, if_match: None });
+    assert_eq!(listed(&state), ["Info directors/d3 NoUplinks"]);
+}
+
+#[test]
+fn a_claim_to_the_address_of_another_vnic_is_listed_at_the_claimant() {
+    let claim = Claim { claimant: VNICS[1], address: [10, 0, 0, 7].into(), owner: VNICS[0] };
+    assert_eq!(after(|observed| observed.claims.push(claim)), ["Warning profiles/b/vnics/b AddressClaimed b"]);
 }
 
 #[test]
