@@ -46,7 +46,8 @@ pub struct RailsConfig {
     pub keyring: Keyring,
     /// If not, peers segment UDP super-frames before they send them here.
     pub accepts_udp_super_frames: bool,
-    /// If not, a director's user-space datapath does not offer the switch ahead of the commit, as in release 0.2.
+    /// If not, a director's user-space datapath does not offer the switch ahead of the commit. Tests use that
+    /// for a director whose datapath differs from the server's.
     pub stands_by: bool,
     /// How long a server still accepts frames from the director that a vNIC has left, while the LAN's switch learns the
     /// new port. It also limits a handover to the next epoch.

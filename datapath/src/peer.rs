@@ -96,8 +96,6 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum TunnelState {
     Absent,
-    /// The MTUs differ, and the peer is of release 0.2, which sizes its packets by its own MTU alone.
-    OtherMtu,
     /// The peer gets no beacons of ours.
     Deaf,
     Hears,
@@ -130,12 +128,10 @@ pub(crate) struct PathCell {
     pub stands_by: AtomicBool,
     /// It also has a lease, and its next hello is not overdue.
     pub prompt: AtomicBool,
-    /// The beacon interval that follows from the peer's last hello; 0 if it is always the shortest.
+    /// The beacon interval that follows from the peer's last hello.
     pub beacon_interval: AtomicU64,
     /// What the director's last hello has promised. See [`PathState::slow_interval_ns`].
     pub slow_interval: AtomicU64,
-    /// The peer's last hello came from a release whose beacons do not follow the timing.
-    pub has_fixed_beacons: AtomicBool,
     /// From the peer's last hello.
     pub lacks_lease: AtomicBool,
     tunnel: AtomicU8,
@@ -222,8 +218,8 @@ impl PathCell {
     }
 
     pub fn tunnel(&self) -> TunnelState {
-        use TunnelState::{Absent, Deaf, Hears, OtherMtu};
-        [Absent, OtherMtu, Deaf, Hears][usize::from(self.tunnel.load(Ordering::Relaxed))]
+        use TunnelState::{Absent, Deaf, Hears};
+        [Absent, Deaf, Hears][usize::from(self.tunnel.load(Ordering::Relaxed))]
     }
 
     pub fn set_tunnel(&self, state: TunnelState) {

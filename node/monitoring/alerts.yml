@@ -48,7 +48,7 @@ groups:
           severity: warning
         annotations:
           summary: No director exports the list of problems, so most alerts cannot fire
-          description: Check that Prometheus scrapes all directors, and that they run Twinrail 0.4 or later.
+          description: Check that Prometheus scrapes all directors.
 
       # The directors' list of problems. While no director exports it, as during an election, the last list is kept.
       # TwinrailClusterDown reports a lost quorum.

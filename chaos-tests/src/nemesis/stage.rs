@@ -224,9 +224,7 @@ pub(super) fn layout(plan: &Plan) -> Layout {
     if has_long_outages(plan) {
         jumbo.tcp_timeout_s = LONG_TCP_TIMEOUT_S;
     }
-    if plan.old_program.is_none() {
-        jumbo.director_extra.extend(pager::settings());
-    }
+    jumbo.director_extra.extend(pager::settings());
     let layout = match plan.seed % 3 {
         1 => jumbo.plain(),
         2 => jumbo,
@@ -234,8 +232,7 @@ pub(super) fn layout(plan: &Plan) -> Layout {
     };
     let layout = if plan.postgresql { database::layout(Layout { compact: plan.compact, ..layout }) } else { layout };
     let layout = if plan.user_space { layout.in_user_space() } else { layout };
-    // Release 0.2 loses frames that do not fit an IPv6 rail.
-    let ipv6 = plan.seed % 2 == 1 && plan.old_program.is_none();
+    let ipv6 = plan.seed % 2 == 1;
     Layout { rail_family: if ipv6 { RailFamily::V6 } else { RailFamily::V4 }, ..layout }
 }
 

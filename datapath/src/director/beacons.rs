@@ -12,7 +12,7 @@ use twinrail_datapath_sys::monotonic_ns;
 use twinrail_proto::domain::Rail;
 
 use crate::error::StartError;
-use crate::kernel::{Beacon, BeaconSockets, Cell, LATELY, SHORTEST_BEACON_INTERVAL, beacon_interval, unicast_interval};
+use crate::kernel::{Beacon, BeaconSockets, Cell, LATELY, beacon_interval, unicast_interval};
 use crate::peer::{Machine, PeerEntry};
 use crate::priority::Priority;
 use crate::rail::Nanos;
@@ -47,8 +47,6 @@ struct Listeners {
     /// The rails on which a server was heard.
     groups: Vec<Rail>,
     unicast: Vec<Listener>,
-    /// An agent expects the shortest interval with any timing. It counts while it is away, because it may return at once.
-    has_old_agent: bool,
 }
 
 /// A server that asks for unicast.
@@ -90,15 +88,14 @@ impl Beacons {
             let mut known = KnownInterval { interval: Nanos::MAX, current_at: 0 };
             for round in (0..).take_while(|_| !stopped.load(Ordering::Relaxed)) {
                 let now = monotonic_ns();
-                let paced = known.update(beacon_interval(tempo.hello_interval()), now);
+                let interval = known.update(beacon_interval(tempo.hello_interval()), now);
                 if now >= next_look {
                     sockets.open();
                     let peers = peers.load();
                     listeners = Listeners::among(&peers, now);
                     listeners.groups.retain(|_| multicast);
-                    next_look = now + (LOOK_EVERY * paced).max(peers.len() as Nanos * LOOK_INTERVAL_PER_PEER);
+                    next_look = now + (LOOK_EVERY * interval).max(peers.len() as Nanos * LOOK_INTERVAL_PER_PEER);
                 }
-                let interval = if listeners.has_old_agent { SHORTEST_BEACON_INTERVAL } else { paced };
                 if now < machine.lease_end() && !machine.is_bypassed() {
                     listeners.groups.iter().for_each(|&rail| sockets.send(rail, None, Beacon::Multicast));
                     for listener in listeners.unicast.iter().filter(|listener| listener.is_due(round, interval)) {
@@ -140,7 +137,6 @@ impl Listeners {
         for (place, server) in (0..).zip(peers).filter(|(_, peer)| matches!(peer.machine, Machine::Server(_))) {
             for rail in Rail::ALL {
                 let path = &server.paths[rail.index()];
-                listeners.has_old_agent |= path.has_fixed_beacons.load(Ordering::Relaxed);
                 let Some(cell) = server.cell.as_ref().filter(|cell| within(cell.heard_any(rail), LATELY)) else {
                     continue;
                 };
@@ -173,7 +169,6 @@ impl KnownInterval {
 
 #[cfg(test)]
 mod tests {
-    use twinrail_proto::domain::RailAddresses;
 
     use super::*;
 
@@ -194,19 +189,5 @@ mod tests {
         let listener = |place| Listener { rail: Rail::A, address: [10, 0, 0, 1].into(), place, least_interval };
         assert_eq!((0..300).filter(|&place| listener(place).is_due(7, 3 * MS)).count(), 20);
         assert_eq!((0..40).filter(|&round| listener(0).is_due(round, 3 * MS)).collect::<Vec<_>>(), [0, 15, 30]);
-    }
-
-    #[test]
-    fn beacons_stay_fast_for_an_old_agent_whose_paths_are_down() {
-        let server = Arc::new(PeerEntry {
-            machine: Machine::Server("s1".parse().unwrap()),
-            addresses: RailAddresses { a: [10, 0, 0, 1].into(), b: [10, 0, 1, 1].into() },
-            paths: Arc::default(),
-            cell: None,
-        });
-        let has_old_agent = || Listeners::among(std::slice::from_ref(&server), MS).has_old_agent;
-        assert!(!has_old_agent());
-        server.paths[0].has_fixed_beacons.store(true, Ordering::Relaxed);
-        assert!(has_old_agent());
     }
 }

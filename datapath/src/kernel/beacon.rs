@@ -18,7 +18,7 @@ use super::label;
 use crate::config::Role;
 use crate::rail::Nanos;
 
-/// The interval of a director's beacons with the default timing, and with any timing up to release 0.3.
+/// The interval of a director's beacons with the default timing.
 pub(crate) const SHORTEST_BEACON_INTERVAL: Nanos = 3_000_000;
 
 /// Several beacons must fit into [`LATELY`].

@@ -29,9 +29,6 @@ use crate::rail::{Nanos, Outgoing, RailSender, udp};
 use crate::tempo::SharedTempo;
 use sending::{Purpose, Round};
 
-/// Of any vNIC: an MTU of 9000, its header and a tag.
-const LONGEST_FRAME: u32 = 9018;
-
 /// How often the MTUs of the rails' devices are read, since an operator may correct them at any time.
 const MTU_EVERY: Nanos = 1_000_000_000;
 
@@ -223,16 +220,12 @@ impl Prober {
         cell.accepts_udp_super_frames.store(hello.udp_super_frames, Relaxed);
         cell.lacks_lease.store(hello.lacks_lease, Relaxed);
         cell.stands_by.store(hello.forwards.is_some(), Relaxed);
-        cell.has_fixed_beacons.store(!hello.paced_beacons, Relaxed);
-        let beacons_every = if hello.paced_beacons { beacon_interval(self.tempo.expected_of(interval)) } else { 0 };
-        cell.beacon_interval.store(beacons_every, Relaxed);
+        cell.beacon_interval.store(beacon_interval(self.tempo.expected_of(interval)), Relaxed);
         self.peers[peer as usize].overdue_after[rail.index()] =
             (hello.forwards == Some(true)).then(|| factor * self.tempo.overdue_after(interval));
         cell.grant_kbps.store(hello.grant_kbps.unwrap_or(0), Relaxed);
-        let ignores_mtu = hello.probed.is_none() && outbox.sender(rail).limit() != hello.receives;
         cell.set_tunnel(match hello.tunnel {
             Tunnel::Absent => TunnelState::Absent,
-            _ if ignores_mtu && cell.limit() < LONGEST_FRAME + self.overhead() => TunnelState::OtherMtu,
             Tunnel::Deaf => TunnelState::Deaf,
             Tunnel::Hears => TunnelState::Hears,
         });

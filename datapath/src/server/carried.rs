@@ -55,7 +55,6 @@ fn why_not(home: &PeerEntry) -> String {
     match home.paths.iter().filter(|it| it.is_up()).map(|it| it.tunnel()).max() {
         None => format!("its server has no path to {director}"),
         Some(TunnelState::Absent) => format!("{director} uses the user-space datapath"),
-        Some(TunnelState::OtherMtu) => format!("its server and {director} have different rail MTUs"),
         Some(TunnelState::Deaf | TunnelState::Hears) => format!(
             "its server and {director} have not exchanged beacons yet; check that UDP port {TUNNEL_PORT} is open in \
              both directions and, if `protect` is set, that both machines set it and ESP is allowed"

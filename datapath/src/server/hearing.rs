@@ -230,7 +230,7 @@ mod tests {
 
     #[test]
     fn without_a_tunnel_that_works_both_ways_frames_go_through_user_space() {
-        for tunnel in [TunnelState::Absent, TunnelState::OtherMtu, TunnelState::Deaf] {
+        for tunnel in [TunnelState::Absent, TunnelState::Deaf] {
             let paths = [Signs { tunnel, ..path(0) }; 2];
             assert_eq!(look(&mut Hearing::new(0, START), paths, 1), Some(Way::Fixed));
         }

@@ -15,6 +15,20 @@ pub const FIRST_REPORTS: Duration = Duration::from_secs(3);
 /// Maximum number of components that an error names.
 const MOST_NAMED: usize = 5;
 
+/// Whether a machine with this version may share a cluster with this release. The first releases report no version.
+pub fn can_join(version: &str) -> bool {
+    let mut numbers = version.split('.').map(|number| number.parse::<u32>().unwrap_or(0));
+    (numbers.next(), numbers.next()) >= (Some(0), Some(5))
+}
+
+/// The refusal of a machine that cannot [join](can_join).
+pub fn too_old(machine: &str) -> String {
+    format!(
+        "{machine} runs a release before 0.5, which cannot share a cluster with this one. Upgrade the cluster to 0.5 and \
+         finalise that first, or stop all machines and upgrade them together"
+    )
+}
+
 /// The running and installed version of each director, by its resource name.
 pub type Processes = BTreeMap<String, v1::RestartDirectorResponse>;
 

@@ -95,11 +95,6 @@ impl Change {
         is_due.then_some(Self { cause, loss, moves: plan.moves, successors: plan.successors, moved })
     }
 
-    /// Replaces the cause with one that older directors can decode.
-    pub fn in_older_words(self) -> Self {
-        Self { cause: FailoverCause::Homeless, ..self }
-    }
-
     /// The operations to commit. The moves come first, with a receipt if any of their adapters had a home. New
     /// successors follow in a separate operation, because they do not affect traffic.
     pub fn operations(self, decided_by: &Name, now: UnixMillis, trace_id: Option<String>) -> Vec<Operation> {

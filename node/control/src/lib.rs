@@ -71,7 +71,7 @@ pub use impairments::{Impairment, Impairments, Measurements};
 pub use leader::best_leader;
 pub use now::Now;
 pub use outline::Outline;
-pub use permits::{LastPermit, LastPermits, PermitGrant, needs_permit};
+pub use permits::{LastPermit, LastPermits, PermitGrant};
 pub use ports::{PortChange, Seen};
 pub use renewals::{Lease, Renewal};
 pub use reports::{Admitted, Report, Serving};

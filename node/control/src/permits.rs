@@ -11,7 +11,7 @@ use twinrail_failover::lease::{Grantor, grantor_wait};
 use twinrail_failover::release::Complete;
 use twinrail_failover::{Moment, permit};
 use twinrail_proto::domain::{BindingPhase, Director, Name, Profile, Revision};
-use twinrail_raft_store::state::{State, Versioned, Vocabulary};
+use twinrail_raft_store::state::{State, Versioned};
 
 /// The answer to an agent's request.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -31,11 +31,6 @@ pub struct LastPermit {
 
 /// The last permits of one director, by profile.
 pub type LastPermits = BTreeMap<Name, LastPermit>;
-
-/// Whether the profile's service runs only under a permit. Directors before 0.4 neither grant nor await permits.
-pub fn needs_permit(state: &State, profile: &Profile) -> bool {
-    permit::is_needed(profile) && state.level() >= Vocabulary::RELEASE_0_4
-}
 
 #[derive(Debug)]
 pub struct Permits {
@@ -98,7 +93,7 @@ impl Permits {
         }
         let mut profiles = BTreeMap::new();
         for profile in
-            state.profiles_on(server).filter(|profile| needs_permit(state, profile) && has_lease(&profile.name))
+            state.profiles_on(server).filter(|profile| permit::is_needed(profile) && has_lease(&profile.name))
         {
             let Some(binding) = profile.binding.as_ref().filter(|it| it.phase == BindingPhase::Active) else {
                 continue;
@@ -152,7 +147,7 @@ impl Permits {
             self.unknown_until = now;
         }
         self.directors = state.directors().keys().cloned().collect();
-        let awaited = state.profiles().iter().filter(|(_, profile)| is_awaited(state, &profile.value));
+        let awaited = state.profiles().iter().filter(|(_, profile)| is_awaited(&profile.value));
         self.releasing = awaited.map(|(name, profile)| (name.clone(), profile.modified)).collect();
         self.fenced.retain(|(profile, revision), _| self.releasing.get(profile) == Some(revision));
         self.granted.retain(|_, granted_at| now.since(*granted_at) < 2 * permit::LONGEST);
@@ -161,9 +156,9 @@ impl Permits {
 
 /// Whether the profile is in a release that must wait for permits to expire. A live move need not wait, because the
 /// hypervisor has already paused the guest on the old server.
-fn is_awaited(state: &State, profile: &Profile) -> bool {
+fn is_awaited(profile: &Profile) -> bool {
     let is_releasing = profile.binding.as_ref().is_some_and(|binding| binding.phase != BindingPhase::Active);
-    is_releasing && profile.prepared().is_none() && needs_permit(state, profile)
+    is_releasing && profile.prepared().is_none() && permit::is_needed(profile)
 }
 
 fn key(profile: &Profile) -> Option<(Name, Name)> {
@@ -174,6 +169,7 @@ fn key(profile: &Profile) -> Option<(Name, Name)> {
 mod tests {
     use twinrail_failover::lease::LEASE;
     use twinrail_proto::domain::{Application, OnServerLoss, RailAddresses, Timing};
+    use twinrail_raft_store::state::Vocabulary;
     use twinrail_raft_store::state::{Operation, ProfileSpec};
 
     use super::*;
@@ -184,13 +180,13 @@ mod tests {
     }
 
     /// Two directors, and the protected profile `db` on s1.
-    fn cluster(level: Vocabulary) -> State {
+    fn cluster() -> State {
         let mut state = founded(2);
         let rails = RailAddresses { a: [10, 1, 0, 1].into(), b: [10, 2, 0, 1].into() };
         let application =
             Application { service: Some(name("db")), on_server_loss: OnServerLoss::Spare, ..Application::default() };
         for operation in [
-            Operation::Finalize { level: level.0, luns: Vec::new(), quorum_grace: None },
+            Operation::Finalize { level: Vocabulary::OLDEST.0, luns: Vec::new(), quorum_grace: None },
             Operation::AttachServer { name: name("s1"), machine_id: "1".to_owned(), rails, key: None },
             Operation::CreateProfile { name: name("db"), spec: ProfileSpec { application, ..ProfileSpec::default() } },
             Operation::BindProfile { profile: name("db"), server: name("s1"), homes: Vec::new(), if_match: None },
@@ -225,7 +221,7 @@ mod tests {
 
     #[test]
     fn a_release_waits_for_the_last_permit_that_any_director_may_have_granted() {
-        let state = cluster(Vocabulary::RELEASE_0_4);
+        let state = cluster();
         let mut leases = Grantor::became_leader(LEASE, at(0));
         assert_eq!(end(&mut state.clone(), &leases, None, |_| {}), 30, "d2 has long been dead");
         leases.on_granted(&name("d2"), at(25));
@@ -238,7 +234,7 @@ mod tests {
 
     #[test]
     fn a_change_of_the_cluster_does_not_shorten_the_wait() {
-        let state = cluster(Vocabulary::RELEASE_0_4);
+        let state = cluster();
         let leases = Grantor::became_leader(LEASE, at(0));
         let timing = Timing::default();
         let shorten = Operation::SetTiming {
@@ -254,13 +250,12 @@ mod tests {
     }
 
     #[test]
-    fn no_permit_is_granted_during_a_release_or_before_the_upgrade_is_finalised() {
+    fn no_permit_is_granted_during_a_release() {
         let granted =
             |state: &State| Permits::new(at(0)).grant(&name("s1"), state, |_| true, at(1)).unwrap().profiles.len();
-        let mut state = cluster(Vocabulary::RELEASE_0_4);
+        let mut state = cluster();
         assert_eq!(granted(&state), 1);
         release(&mut state);
         assert_eq!(granted(&state), 0);
-        assert_eq!(granted(&cluster(Vocabulary::RELEASE_0_3)), 0);
     }
 }

@@ -9,8 +9,6 @@ use twinrail_failover::permit;
 use twinrail_proto::domain::Name;
 use twinrail_raft_store::state::State;
 
-use crate::permits::needs_permit;
-
 /// One of the failed directors that may be serving the server at its old addresses, under a grace.
 pub fn possible_home<'a>(state: &State, server: &Name, mut failed: impl Iterator<Item = &'a Name>) -> Option<&'a Name> {
     let may_serve = |name: &&Name| {
@@ -22,7 +20,7 @@ pub fn possible_home<'a>(state: &State, server: &Name, mut failed: impl Iterator
 
 /// How long the server's protected services may run after its last contact with a director.
 pub fn permit_wait(state: &State, server: &Name) -> Duration {
-    let has_permit = state.profiles_on(server).any(|profile| needs_permit(state, profile));
+    let has_permit = state.profiles_on(server).any(permit::is_needed);
     if has_permit { permit::duration(state.server_lost_after()) } else { Duration::ZERO }
 }
 

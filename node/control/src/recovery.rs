@@ -18,7 +18,7 @@ use twinrail_failover::spares::Agents;
 use twinrail_proto::domain::{
     BindingPhase, MAX_RECOVERY_MOVES, MoveProblem, MoveState, Name, OnFailure, Profile, ProfileMove,
 };
-use twinrail_raft_store::state::{MoveStep, Operation, ServiceAction, State, Vocabulary};
+use twinrail_raft_store::state::{MoveStep, Operation, ServiceAction, State};
 
 pub use crate::agents::{Observations, Observed};
 use crate::fleet;
@@ -37,7 +37,7 @@ impl Recoveries {
                 let Some(observed) = observations.get(profile.name_there()) else { continue };
                 let is_current = state.profiles()[&profile.name].modified == observed.revision;
                 let has_recovered = observed.condition.is_stable && !profile.service_state.failed_on.is_empty();
-                if is_current && (has_recovered || wants_spare(state, profile, observed.condition)) {
+                if is_current && (has_recovered || wants_spare(profile, observed.condition)) {
                     due.insert(profile.name.clone(), observed.clone());
                 }
             }
@@ -73,7 +73,7 @@ impl Recoveries {
 }
 
 /// Whether an application in this condition should leave its server.
-pub fn wants_spare(state: &State, profile: &Profile, condition: Condition) -> bool {
+pub fn wants_spare(profile: &Profile, condition: Condition) -> bool {
     let Some(binding) = &profile.binding else { return false };
     let settings = &profile.application.recovery;
     let is_moving = match Stage::of(profile) {
@@ -81,7 +81,7 @@ pub fn wants_spare(state: &State, profile: &Profile, condition: Condition) -> bo
         Some(_) => true,
         None => binding.phase != BindingPhase::Active,
     };
-    if is_moving || settings.maintenance || state.level() < Vocabulary::RELEASE_0_4 {
+    if is_moving || settings.maintenance {
         return false;
     }
     let is_failed_takeover = |record: &ProfileMove| record.is_automatic() && record.state == MoveState::Failed;
@@ -104,7 +104,7 @@ pub fn next_spare(state: &State, agents: &Agents, profile: &Profile) -> Result<N
 fn first_server(state: &State, agents: &Agents, profile: &Profile) -> Option<Name> {
     let follows_failure = profile.last_move.as_deref().is_some_and(|record| record.failure.is_some());
     let first = profile.service_state.failed_on.first()?;
-    if !follows_failure || state.level() < Vocabulary::RELEASE_0_5 || !state.servers().contains_key(first) {
+    if !follows_failure || !state.servers().contains_key(first) {
         return None;
     }
     fleet(state, agents).evacuate(&[profile], Some(first)).pop()?.target.ok().cloned()

@@ -341,32 +341,20 @@ fn a_vnic_avoids_the_directors_that_fail_its_probes() {
 }
 
 #[test]
-fn with_a_grace_a_director_that_cannot_serve_is_a_fallback_from_level_15_on() {
+fn with_a_grace_a_director_that_cannot_serve_is_a_fallback() {
     let mut bench = Bench::new();
     let failed = ((name("prod"), DirectorId(2)), [Probe { vlan: 0, size: Probe::SMALL }].into());
     bench.send(Event::VlanFaults([failed].into()));
-    let lists = [Vocabulary::RELEASE_0_4, Vocabulary::RELEASE_0_5].map(|Vocabulary(level)| {
-        let set_grace = Operation::SetTiming {
-            timing: Timing::default(),
-            if_unset: false,
-            before: None,
-            server_lost_after_ms: None,
-            quorum_grace: Some(level.try_into().unwrap()),
-        };
-        apply(&mut bench.state, Operation::Finalize { level, luns: Vec::new(), quorum_grace: None });
-        apply(&mut bench.state, set_grace);
-        let world = bench.control.world(at(bench.ms).moment);
-        for operation in
-            Change::next(&bench.state, &world, &mut Losses::default()).unwrap().operations(&name("d1"), 1, None)
-        {
-            assert!(operation.vocabulary() <= Vocabulary(level));
-            apply(&mut bench.state, operation);
-        }
-        let home = bench.state.adapter(bench.vnic).unwrap().1.home;
-        assert!(home.fit_successors().eq([&name("d3")]));
-        home.successors.clone()
-    });
-    assert_eq!(lists, [vec![name("d3")], vec![name("d3"), name("d2")]]);
+    let quorum_grace = Some(twinrail_proto::domain::QuorumGrace::DEFAULT);
+    apply(&mut bench.state, Operation::Finalize { level: Vocabulary::NEWEST.0, luns: Vec::new(), quorum_grace });
+    let world = bench.control.world(at(bench.ms).moment);
+    let change = Change::next(&bench.state, &world, &mut Losses::default()).unwrap();
+    for operation in change.operations(&name("d1"), 1, None) {
+        apply(&mut bench.state, operation);
+    }
+    let home = bench.state.adapter(bench.vnic).unwrap().1.home;
+    assert!(home.fit_successors().eq([&name("d3")]));
+    assert_eq!(home.successors, [name("d3"), name("d2")]);
 }
 
 #[test]

@@ -10,7 +10,7 @@ use twinrail_proto::domain::{
     AdapterId, AdapterKind, AdminState, Director, DirectorId, DirectorRole, Grade, HomeMove, Name, Profile,
     ResourceKey, ResourceKind, San, TrafficState, UnixMillis, UplinkState,
 };
-use twinrail_raft_store::state::{Link, State, Vocabulary, reservable};
+use twinrail_raft_store::state::{Link, State, reservable};
 
 use crate::impairments::{Impairments, grades};
 
@@ -190,7 +190,7 @@ fn adapters_of<'s>(
     profile: &'s Profile,
     traffic: TrafficState<'s>,
 ) -> impl Iterator<Item = AdapterView<'s>> {
-    let lists_fallbacks = !state.grace_of(profile).is_none() && state.level() >= Vocabulary::RELEASE_0_5;
+    let lists_fallbacks = !state.grace_of(profile).is_none();
     profile.adapters().map(move |adapter| {
         let guarantee = state.enforced_policy(&adapter).map_or(0, |policy| policy.min_mbps);
         AdapterView { lists_fallbacks, ..AdapterView::new(&adapter, traffic, guarantee) }

@@ -7,17 +7,18 @@ use std::sync::LazyLock;
 use std::time::Duration;
 
 use serde::Deserialize;
-use tonic::{Code, Status};
+use tonic::Status;
 use twinrail_common::config::{self, Problem};
 use twinrail_common::link::LinkError;
 use twinrail_common::process::version;
+use twinrail_common::upgrade::too_old;
 use twinrail_proto::domain::{AdminState, Name};
 use twinrail_proto::grpc::internal::v1::home_service_client::HomeServiceClient;
 use twinrail_proto::grpc::v1::{RestartDirectorRequest, RestartDirectorResponse};
 use twinrail_raft_store::state::{Operation, Vocabulary};
 
 use super::calls::cluster::Cluster;
-use super::calls::message::CallError;
+use super::calls::message::{CallError, NotLeader};
 use super::core::{Core, SharedCore};
 use super::placement::planning::unreadable;
 use super::raft::peers::Vote;
@@ -35,6 +36,21 @@ struct Installed {
     version: String,
     level: u32,
     problems: Vec<Problem>,
+}
+
+/// The migration of a store of 0.4 or earlier. The leader commits it before any change that a client asks for.
+pub async fn raise_old_level(core: &Core) -> Result<Result<(), CallError>, NotLeader> {
+    if !core.founded() || core.state.read().level() >= Vocabulary::OLDEST {
+        return Ok(Ok(()));
+    }
+    for (name, member) in core.members.all().iter().filter(|(name, _)| **name != core.own) {
+        core.ask_for_store(name, member.id).await;
+        if core.peers.vocabulary_of(member.id).is_some_and(|known| known < Vocabulary::OLDEST) {
+            return Ok(Err(CallError::InvalidTarget(too_old(&format!("director {name}")))));
+        }
+    }
+    let raise = Operation::Finalize { level: Vocabulary::OLDEST.0, luns: Vec::new(), quorum_grace: None };
+    Ok(core.propose(core.own_command(raise)).await?.map(drop))
 }
 
 impl Core {
@@ -65,7 +81,7 @@ impl Core {
         let output = output.map_err(|error| format!("cannot run {}: {error}", program.display()))?;
         let Installed { version, level, problems } = serde_json::from_slice(&output.stdout).map_err(|_| {
             let error = String::from_utf8_lossy(&output.stderr).lines().next().unwrap_or_default().to_owned();
-            format!("`{} check-config` failed ({}), or is older than 0.3: {error}", program.display(), output.status)
+            format!("`{} check-config` failed ({}): {error}", program.display(), output.status)
         })?;
         if Vocabulary(level) < self.state.read().level() {
             return Err(format!(
@@ -134,9 +150,6 @@ impl Cluster {
         };
         match core.links.call(name, CHECK_TIMEOUT + Duration::from_secs(1), call).await {
             Ok(response) => Ok(response.into_inner()),
-            Err(LinkError::Refused { status, .. }) if status.code() == Code::Unimplemented => {
-                Err(refuse("it is older than 0.3, and must be upgraded by hand; see docs/how-to/upgrades.md"))
-            }
             Err(LinkError::Refused { status, .. }) => Err(refuse(status.message())),
             Err(error) => Err(refuse(&error.to_string())),
         }

@@ -70,11 +70,6 @@ impl Wwn {
     pub fn to_u64(self) -> u64 {
         self.0
     }
-
-    /// Whether the first release can read it.
-    pub fn is_of_first_release(self) -> bool {
-        matches!(self.0 >> 60, 1 | 2 | 5)
-    }
 }
 
 fn colons(bytes: &[u8]) -> String {

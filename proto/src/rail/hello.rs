@@ -2,7 +2,7 @@ use super::{Incarnation, ParseError, be16, be32, be64, require};
 use crate::domain::PacketCounts;
 
 pub const HELLO_LENGTH: usize = 54;
-/// Up to release 0.4, a hello had no counts and no pacing.
+/// The hellos of releases before 0.5 are still read, so that their machines can connect and be told to upgrade.
 pub const SHORTEST_HELLO: usize = 48;
 /// The unit of the intervals in [`Pacing`], which take one byte each.
 pub const PACING_STEP_NS: u64 = 4_000_000;

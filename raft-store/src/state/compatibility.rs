@@ -1,75 +1,41 @@
 //! Compatibility levels, which keep the state identical on directors of different versions during an upgrade.
 //!
 //! * A [`Vocabulary`] is the set of commands that a director can decode. Each director reports its own, and the leader
-//!   proposes an operation only when all directors support it and, from 0.3 on, the operator has finalised the upgrade.
+//!   proposes an operation only when all directors support it and the operator has finalised the upgrade.
 //! * The [`rules`] level selects how a command is applied. The leader writes the finalised level into each command,
 //!   so every later version replays the log with the same result.
 //!
-//! | release | vocabulary                      | rules                     |
-//! |---------|---------------------------------|---------------------------|
-//! | 0.1     | 0, [`Vocabulary::RELEASE_0_1`]  | 0, [`rules::RELEASE_0_1`] |
-//! | 0.2     | 12, [`Vocabulary::RELEASE_0_2`] | 6, [`rules::SHARED_WWNN`] |
-//! | 0.3     | 13, [`Vocabulary::RELEASE_0_3`] | 6, [`rules::SHARED_WWNN`] |
-//! | 0.4     | 14, [`Vocabulary::RELEASE_0_4`] | 7, [`rules::RESERVED_GATEWAYS`] |
-//! | 0.5     | 15, [`Vocabulary::RELEASE_0_5`] | 8, [`rules::REPLACED_MACHINES`] |
-//! | 0.6     | 16, [`Vocabulary::RELEASE_0_6`] | 9, [`rules::RELEASE_0_6`] |
+//! | release | vocabulary | rules |
+//! |---------|------------|-------|
+//! | 0.1     | 0          | 0     |
+//! | 0.2     | 12         | 6     |
+//! | 0.3     | 13         | 6     |
+//! | 0.4     | 14         | 7     |
+//! | 0.5     | 15         | 8     |
+//! | 0.6     | 16         | 9     |
 //!
-//! Each level includes all lower ones. The levels between 0.1 and 0.2 were first released together, in 0.2. The numbers
-//! are stored in logs and sent between directors, so they must never change. A new rules level needs a vocabulary that
-//! no release has yet, and an entry in `RULES`.
+//! Each level includes all lower ones. A leader first raises a store to [`Vocabulary::OLDEST`], so the levels below that
+//! matter only for replaying its log. The numbers are stored in logs and sent between directors, so they must never
+//! change. A new rules level needs a vocabulary that no release has yet, and an entry in `RULES`.
 
 /// The set of commands that a director can decode.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Vocabulary(pub u32);
 
 impl Vocabulary {
-    pub const RELEASE_0_1: Self = Self(0);
-    /// Reclaiming quarantined identities, correcting the time, forgetting machines and renaming resources.
-    pub const TAKES_BACK: Self = Self(1);
-    /// Cluster-wide timing, and renaming servers, LANs and SANs.
-    pub const CLUSTER_TIMING: Self = Self(2);
-    /// Support for [`rules::FORGET_DELETED_DEVICES`].
-    pub const FORGET_DELETED_DEVICES: Self = Self(3);
-    /// Branches after a recovery or restore, and the `Outrun` operation.
-    pub const BRANCHES: Self = Self(4);
-    /// Support for [`rules::UNIQUE_RAIL_ADDRESSES`] and the other rules of that level.
-    pub const UNIQUE_RAIL_ADDRESSES: Self = Self(5);
-    /// Failover after the loss of a SAN uplink.
-    pub const SAN_FAILOVER: Self = Self(6);
-    /// Quarantining identities that servers report after a restore.
-    pub const QUARANTINE_REPORTED: Self = Self(7);
-    /// Renaming directors.
-    pub const RENAME_DIRECTORS: Self = Self::QUARANTINE_REPORTED;
-    /// Several portals per uplink, initiator prefixes, and WWNs that begin with 3 or C to F.
-    pub const SAN_ADDRESSING: Self = Self::QUARANTINE_REPORTED;
-    /// Additional source MACs for vNICs.
-    pub const ALLOWED_MACS: Self = Self(8);
-    /// Support for [`rules::BINDING_REVISION`].
-    pub const BINDING_REVISION: Self = Self(9);
-    /// Mutual CHAP and per-vHBA CHAP.
-    pub const EXTENDED_CHAP: Self = Self(10);
-    /// Support for [`rules::SHARED_WWNN`].
-    pub const SHARED_WWNN: Self = Self(11);
-    /// Users and server keys.
-    pub const ACCESS: Self = Self(12);
-    pub const RELEASE_0_2: Self = Self::ACCESS;
-    /// Pending moves and undeployments, recovering bindings from servers after a restore, applications, spares and QoS.
+    /// The level of a store that records none.
+    pub const RELEASE_0_2: Self = Self(12);
     pub const RELEASE_0_3: Self = Self(13);
-    /// Claims on disks and addresses, permits for services, problems, tasks, descriptions, the quorum grace,
-    /// restrictions of adapters, and the rotation of the CA.
     pub const RELEASE_0_4: Self = Self(14);
-    /// The volumes of mounts, updates that keep a QoS policy's description, fallbacks among successors, dependencies
-    /// between profiles, raw disks, the return of an application that a move did not help, shared spares, declared
-    /// memory and priorities, directors beside servers, the maintenance of servers, API tokens, tasks that succeed
-    /// late, mounts that format a blank LUN, and rules for ICMP errors.
     pub const RELEASE_0_5: Self = Self(15);
-    /// The commands and fields that 0.6 adds.
     pub const RELEASE_0_6: Self = Self(16);
+    /// The lowest level at which a cluster runs.
+    pub const OLDEST: Self = Self::RELEASE_0_5;
     pub const NEWEST: Self = Self::RELEASE_0_6;
 
     /// The highest rules level that a director with this vocabulary implements.
     pub fn rules(self) -> u8 {
-        RULES.iter().find(|(needed, _)| self >= *needed).map_or(rules::RELEASE_0_1, |(_, level)| *level)
+        RULES.iter().find(|(needed, _)| self >= *needed).map_or(rules::SHARED_WWNN, |(_, level)| *level)
     }
 }
 
@@ -120,16 +86,10 @@ pub mod rules {
 }
 
 /// Each rules level with the vocabulary that introduced it, newest first.
-const RULES: [(Vocabulary, u8); 9] = [
+const RULES: [(Vocabulary, u8); 3] = [
     (Vocabulary::RELEASE_0_6, rules::RELEASE_0_6),
     (Vocabulary::RELEASE_0_5, rules::REPLACED_MACHINES),
     (Vocabulary::RELEASE_0_4, rules::RESERVED_GATEWAYS),
-    (Vocabulary::SHARED_WWNN, rules::SHARED_WWNN),
-    (Vocabulary::BINDING_REVISION, rules::BINDING_REVISION),
-    (Vocabulary::QUARANTINE_REPORTED, rules::EPOCHS_ACROSS_BRANCHES),
-    (Vocabulary::SAN_FAILOVER, rules::QUARANTINE_RECORDS_SAN),
-    (Vocabulary::UNIQUE_RAIL_ADDRESSES, rules::UNIQUE_RAIL_ADDRESSES),
-    (Vocabulary::FORGET_DELETED_DEVICES, rules::FORGET_DELETED_DEVICES),
 ];
 
 #[cfg(test)]
@@ -138,7 +98,8 @@ mod tests {
 
     #[test]
     fn released_vocabularies_keep_their_rules() {
-        let levels: Vec<u8> = (0..=Vocabulary::RELEASE_0_5.0).map(|it| Vocabulary(it).rules()).collect();
-        assert_eq!(levels, [0, 0, 0, 1, 1, 2, 3, 4, 4, 5, 5, 6, 6, 6, 7, 8]);
+        let levels: Vec<u8> =
+            (Vocabulary::RELEASE_0_2.0..=Vocabulary::RELEASE_0_5.0).map(|it| Vocabulary(it).rules()).collect();
+        assert_eq!(levels, [6, 6, 7, 8]);
     }
 }

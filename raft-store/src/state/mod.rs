@@ -126,14 +126,7 @@ impl State {
         self.record.last_at
     }
 
-    /// The vocabulary that all directors, including unreachable ones, must have, given what this state contains.
-    pub fn vocabulary(&self) -> Vocabulary {
-        let implied = self.record.timing.map_or(Vocabulary::RELEASE_0_1, |_| Vocabulary::CLUSTER_TIMING);
-        self.record.level.map_or(implied, Vocabulary)
-    }
-
-    /// The highest vocabulary that the operator has allowed. Vocabularies up to 0.2 are used as soon as all directors
-    /// have them.
+    /// The highest vocabulary that the operator has allowed. All directors have it, including unreachable ones.
     pub fn level(&self) -> Vocabulary {
         self.record.level.map_or(Vocabulary::RELEASE_0_2, Vocabulary)
     }

@@ -95,7 +95,6 @@ fn a_disk_has_one_writer_until_that_profile_is_undeployed() {
     cluster.run("complete c s3\nclaim b disk=naa.61");
     refused(&mut cluster, "claim c disk=naa.63", "not bound");
     refused(&mut cluster, "claim b etag=1", "was modified");
-    assert_eq!(cluster.command("claim b").operation.vocabulary(), Vocabulary::RELEASE_0_4);
 }
 
 #[test]
@@ -172,27 +171,6 @@ fn a_spare_gets_the_profile_only_through_a_release() {
     assert_eq!(outcome(&cluster), ("s1", MoveState::InProgress, "detection".to_owned()));
     cluster.run("complete a s1 *=d1\nmove a finish");
     assert_eq!(outcome(&cluster), ("s3", MoveState::Done, "detection release start".to_owned()));
-}
-
-#[test]
-fn older_directors_are_never_sent_the_new_settings() {
-    let cluster = site();
-    let is_new = |line| cluster.command(line).operation.vocabulary() == Vocabulary::RELEASE_0_3;
-    for line in [
-        "pool more ip=10.0.1.1/24-10.0.1.9/24",
-        "profile b service=web",
-        "profile b vnic:eth0=prod,macs,address=10.0.0.9/24",
-        "vnic a/eth1 prod,macs,device=x",
-        "template t vnic:eth0=prod,macs,ip-pool=ips",
-        "template t spare",
-        "server s9 label=rack:a",
-        "timing 10 3 80 1500 server-lost-after=5000",
-        "update-profile a",
-        "move a stop",
-    ] {
-        assert!(is_new(line), "{line}");
-    }
-    assert!(!is_new("profile b vnic:eth0=prod,macs") && !is_new("server s9"));
 }
 
 /// `a` is on s1 and prepared on s2. Also returns the revision of the preparation.

@@ -3,7 +3,7 @@
 use proptest::prelude::*;
 use proptest::sample::select;
 use twinrail_raft_store::packed::{decode, encode};
-use twinrail_raft_store::state::{Link, Operation, Rejection, State, Vocabulary};
+use twinrail_raft_store::state::{Link, Operation, Rejection, State};
 
 use super::state_support::{CLUSTER, Cluster, random};
 
@@ -94,10 +94,6 @@ fn an_old_policy_has_no_effect_until_it_is_enforced() {
     assert_eq!(cluster.state.audit().last().unwrap().summary, "enforce qosPolicies");
     cluster.run("release p\ncomplete p .");
     assert!(!cluster.state.is_qos_active());
-    for line in ["enforce", "speeds", "qos q enforced", "server s speed=1", "director d id=9 speed=1", "lan l speed=1"]
-    {
-        assert_eq!(cluster.command(line).operation.vocabulary(), Vocabulary::RELEASE_0_3, "{line}");
-    }
 }
 
 #[test]

@@ -1,7 +1,5 @@
 //! The limits that the administrators of LANs and SANs set, and the references to access lists.
 
-use twinrail_raft_store::state::Vocabulary;
-
 use super::state_support::{CLUSTER, Cluster};
 
 /// `edge` and `fast` have limits, and no adapters yet.
@@ -94,18 +92,4 @@ fn an_access_list_has_at_most_64_rules() {
     cluster.run(&format!("update-list web rules={}", "allow_in+".repeat(64)));
     let rejection = cluster.tell(&format!("update-list web rules={}", "allow_in+".repeat(65))).unwrap_err();
     assert!(rejection.to_string().contains("at most 64"), "{rejection}");
-}
-
-#[test]
-fn a_director_of_an_older_release_is_never_given_a_restriction_that_it_would_ignore() {
-    let cluster = cluster();
-    for line in [
-        "list l",
-        "lan l enforce",
-        "san s pools=wwns",
-        "vnic a/eth0 prod,macs,list=web",
-        "template t vnic:e=prod,macs,list=web",
-    ] {
-        assert_eq!(cluster.command(line).operation.vocabulary(), Vocabulary::RELEASE_0_4, "{line}");
-    }
 }

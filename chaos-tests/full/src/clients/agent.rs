@@ -9,10 +9,13 @@ use futures::channel::mpsc;
 use tonic::{Status, Streaming};
 use turmoil::net::UdpSocket;
 use twinrail_common::link::Identity;
+use twinrail_common::process::version;
 use twinrail_proto::domain::Rail;
 use twinrail_proto::grpc::internal::v1::agent_message::Message;
 use twinrail_proto::grpc::internal::v1::agent_service_client::AgentServiceClient;
-use twinrail_proto::grpc::internal::v1::{AgentMessage, AssignedProfile, AttachRequest, DirectorMessage, Released};
+use twinrail_proto::grpc::internal::v1::{
+    AgentMessage, AssignedProfile, AttachRequest, DirectorMessage, InspectionResult, Released,
+};
 
 use super::{CALL_WITHIN, Common, REST_AFTER_ERROR};
 use crate::bugs::Bug;
@@ -101,9 +104,9 @@ fn said(server: u8, address: u8) -> (Says, mpsc::UnboundedReceiver<AgentMessage>
         remembers: 0,
         copy: false,
         has: Vec::new(),
-        inspects: false,
+        inspects: true,
         applications: Vec::new(),
-        version: String::new(),
+        version: version().to_owned(),
     };
     _ = says.unbounded_send(AgentMessage { message: Some(Message::Attach(attach)) });
     (says, said)
@@ -122,7 +125,12 @@ async fn serve(common: &Common, server: u8, director: u8) -> Result<(), Status> 
     let (says, said) = said(server, server);
     let mut told = attach(director, said).await?;
     while let Some(message) = told.next().await {
-        for it in message?.profiles.into_iter().filter(|it| it.releasing) {
+        let message = message?;
+        if let Some(inspection) = message.inspection {
+            let nothing_in_use = InspectionResult { number: inspection.number, ..Default::default() };
+            _ = says.unbounded_send(AgentMessage { message: Some(Message::Inspected(nothing_in_use)) });
+        }
+        for it in message.profiles.into_iter().filter(|it| it.releasing) {
             note(common, server, &it);
             let released = Message::Released(Released { profile: it.name, revision: it.revision });
             _ = says.unbounded_send(AgentMessage { message: Some(released) });

@@ -86,7 +86,7 @@ impl Params {
     }
 
     /// Odd seeds use the kernel datapath on all machines, and multiples of four on most machines. The remaining seeds
-    /// use the user-space datapath, and alternate between switching ahead and waiting for the commit as 0.2 does.
+    /// use the user-space datapath, and alternate between switching ahead and waiting for the commit.
     pub fn with_kernels(self, seed: u64) -> Self {
         let mut rng = Rng::new(seed, Stream::Kernels);
         let kernels = match seed % 4 {

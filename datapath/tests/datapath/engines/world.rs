@@ -61,7 +61,7 @@ impl World {
         Self::with_tempo(seed, Tempo::default())
     }
 
-    /// The same with directors that follow no choices, like those of 0.2 or those with another datapath than the server.
+    /// The same with directors that follow no choices, like those with another datapath than the server.
     pub fn without_standby(seed: u64) -> Self {
         Self::new(seed, Tempo::default(), false)
     }

@@ -24,7 +24,7 @@ fn report(text: &str) -> Report {
 fn all_running_directors_must_have_lost_a_server() {
     for (case, running, agreed) in [
         ("all three", &["lost 12", "lost 10", "lost 11"][..], "lost 10"),
-        ("one still hears it, or is of 0.2", &["lost 10", "lost 10", "-"], "-"),
+        ("one still hears it", &["lost 10", "lost 10", "-"], "-"),
         ("one has failed", &["lost 10", "lost 10"], "lost 10"),
         ("no majority", &["lost 10"], "-"),
         ("one has restarted", &["unconfirmed 10", "lost 20", "lost 20"], "lost 20"),

@@ -33,11 +33,9 @@ pub struct Mounted {
     /// The block device of the whole LUN.
     pub node: PathBuf,
     pub path: PathBuf,
-    /// The type of the file system. Empty in the records of release 0.3.
-    #[serde(default)]
+    /// The type of the file system.
     pub kind: String,
-    /// The disk's name in claims. Empty in the records of release 0.3.
-    #[serde(default)]
+    /// The disk's name in claims.
     pub cluster_name: String,
     /// See [`Node::fingerprint`].
     #[serde(default)]
@@ -191,7 +189,6 @@ impl Mounted {
                 Ok(()) => {}
             }
         }
-        self.lock_mount_point();
         Ok(())
     }
 
@@ -209,7 +206,6 @@ impl Mounted {
         {
             tracing::warn!(path = ?self.path, error, "cannot unmount a file system");
         }
-        self.lock_mount_point();
     }
 
     fn device(&self) -> PathBuf {
@@ -225,11 +221,6 @@ impl Mounted {
 
     async fn run(&self, program: &str, option: &str) -> Result<(), String> {
         tool(Command::new(program).arg(option).arg(&self.path), "", TIMEOUT).await.map(drop)
-    }
-
-    /// A mount point that release 0.3 created is not locked yet.
-    fn lock_mount_point(&self) {
-        _ = mount_point::prepare(&self.path);
     }
 }
 

@@ -207,10 +207,10 @@ impl Setup {
         self.save_or_warn();
     }
 
-    /// Describes the plan's mounts. It reads the disks that are not mounted yet, or that release 0.3 has mounted. A
-    /// mount is omitted if its disk is unknown and has no device just now.
+    /// Describes the plan's mounts. It reads the disks that are not mounted yet. A mount is omitted if
+    /// its disk is unknown and has no device just now.
     pub async fn examine(
-        &mut self,
+        &self,
         plan: &Plan,
         devices: &Devices,
         recorded: &[Volume],
@@ -218,12 +218,8 @@ impl Setup {
     ) -> Result<BTreeMap<Name, Mounted>, Problem> {
         let mut examined = BTreeMap::new();
         for (name, disk) in &plan.mounts {
-            let mounted = match (self.mounts.get_mut(name), devices.nodes.get(name)) {
-                (Some(mounted), _) if !mounted.kind.is_empty() => mounted.clone(),
-                (Some(adopted), Some(node)) if devices.missing.is_none() => {
-                    *adopted = Mounted::examine(disk.clone(), node, adopted.path.clone()).await?;
-                    adopted.clone()
-                }
+            let mounted = match (self.mounts.get(name), devices.nodes.get(name)) {
+                (Some(mounted), _) => mounted.clone(),
                 (None, Some(node)) => Mounted::examine(disk.clone(), node, directory.join(name.as_str()))
                     .await
                     .map_err(|cause| super::volumes::explain_blank(cause, name, disk, recorded))?,

@@ -30,10 +30,10 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use tokio::sync::{Notify, watch};
 use tokio::task::JoinSet;
 use twinrail_datapath::edge::tap::{OpenTaps, TapDevices};
-use twinrail_proto::domain::{AdapterId, Name, Rail, RailAddresses};
+use twinrail_proto::domain::{Name, Rail, RailAddresses};
 use twinrail_proto::grpc::internal::v1::{HolderOrder, HolderReport, device_report};
 
-use super::vhba::{Common, LunMemory};
+use super::vhba::Common;
 use channels::Channels;
 pub use link::{Launch, remove_abandoned_disks, stop_device_daemons};
 pub use order::{Order, Wanted};
@@ -43,12 +43,15 @@ use socket::Address;
 const HANGS: &str =
     "the server's device daemon `twinrail-disks` does not answer; resume it if it is suspended, otherwise kill it";
 
+const OUTDATED: &str = "the server's device daemon `twinrail-disks` is from an earlier release. It does not encrypt disk \
+                        data, enforce permits, or protect disks without a mount from other writers and volumes. Reboot \
+                        the server when you can";
+
 /// The agent's end.
 pub struct DeviceDaemon {
     /// `[vhba] poll`. Each order carries it, so a change needs no new daemon.
     pub polls: bool,
     rails: RailAddresses,
-    memory: LunMemory,
     orders: watch::Sender<HolderOrder>,
     reports: watch::Receiver<HolderReport>,
     taps: watch::Sender<OpenTaps>,
@@ -73,7 +76,6 @@ impl DeviceDaemon {
             tasks.spawn(taps::share(address.of_taps(), taps.subscribe()));
         }
         let (polls, rails) = (common.settings.poll, common.rails);
-        let memory = common.memory.clone();
         let note = note(Arc::clone(&hangs), Arc::clone(&news));
         let (mut channels, wanted) = (Channels { orders: ordered, reports: reported, news }, taps.subscribe());
         let (pending_sender, pending) = watch::channel(Vec::new());
@@ -85,7 +87,7 @@ impl DeviceDaemon {
             }
             hold::hold(common, channels).await;
         });
-        Self { polls, rails, memory, orders, reports, taps, hangs, pending, _tasks: tasks }
+        Self { polls, rails, orders, reports, taps, hangs, pending, _tasks: tasks }
     }
 
     /// They begin with those that the daemon had.
@@ -116,12 +118,6 @@ impl DeviceDaemon {
 
     pub fn reports(&self) -> Vec<device_report::Device> {
         let mut vhbas = self.reports.borrow().vhbas.clone();
-        // A daemon of release 0.3 does not report the identities of its LUNs, but saves them.
-        for vhba in &mut vhbas {
-            for lun in vhba.luns.iter_mut().filter(|lun| lun.identity.is_empty() && !lun.device.is_empty()) {
-                lun.identity = self.memory.identity(AdapterId(vhba.adapter), lun.lun).unwrap_or_default();
-            }
-        }
         if let Some(problem) = self.problem() {
             vhbas.iter_mut().for_each(|it| it.problem.clone_from(&problem));
         }
@@ -140,35 +136,10 @@ impl DeviceDaemon {
         ))
     }
 
-    pub fn too_old(&self) -> Option<String> {
-        let (has_key, report) = (!self.orders.borrow().rail_key.is_empty(), self.reports.borrow());
-        (has_key && !report.seals && !report.vhbas.is_empty())
-            .then(|| too_old_to("authenticate, so secure directors reject it"))
-    }
-
-    pub fn ignores_qos(&self) -> Option<String> {
-        let is_needed = self.orders.borrow().vhbas.iter().any(|it| it.socket_priority != 0 || it.max_mbps != 0);
+    /// A daemon outlives the upgrade of its agent. Only one of this release sets `lun_rules`.
+    pub fn outdated(&self) -> Option<String> {
         let report = self.reports.borrow();
-        (is_needed && !report.qos && !report.vhbas.is_empty()).then(|| too_old_to("apply QoS policies to vHBAs"))
-    }
-
-    pub fn ignores_vms(&self) -> Option<String> {
-        let is_needed = self.orders.borrow().vhbas.iter().any(|it| it.vm_user.is_some());
-        let report = self.reports.borrow();
-        (is_needed && !report.vms && !report.vhbas.is_empty()).then(|| too_old_to("serve virtual machines"))
-    }
-
-    /// `is_needed`: a vHBA has left its home without a commit.
-    pub fn ignores_stand_ins(&self, is_needed: bool) -> Option<String> {
-        let report = self.reports.borrow();
-        (is_needed && !report.stand_ins && !report.vhbas.is_empty()).then(|| too_old_to("fail over without a quorum"))
-    }
-
-    pub fn ignores_lun_rules(&self) -> Option<String> {
-        let is_needed = self.orders.borrow().vhbas.iter().any(|vhba| vhba.lun_rules.is_some());
-        let report = self.reports.borrow();
-        (is_needed && !report.lun_rules && !report.vhbas.is_empty())
-            .then(|| too_old_to("protect disks without a mount from other writers and volumes"))
+        (!report.lun_rules && !report.vhbas.is_empty()).then(|| OUTDATED.to_owned())
     }
 
     pub fn pending_settings(&self) -> Option<String> {
@@ -179,13 +150,6 @@ impl DeviceDaemon {
     pub fn problem(&self) -> Option<String> {
         self.hangs.load(Ordering::Relaxed).then(|| HANGS.to_owned())
     }
-}
-
-fn too_old_to(task: &str) -> String {
-    format!(
-        "the server's device daemon `twinrail-disks` is too old to {task}. When the disks can be unmounted, stop the \
-         agent, run `twinrail server leave`, and start the agent"
-    )
 }
 
 fn note(hangs: Arc<AtomicBool>, news: Arc<Notify>) -> impl Fn(bool) {

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use twinrail_common::config::ServerConfig;
 use twinrail_common::status::qos::{is_fault, write_report};
-use twinrail_common::status::reason::{problem, texts};
+use twinrail_common::status::reason::problem;
 use twinrail_proto::grpc::internal::v1::agent_message::Message;
 use twinrail_proto::grpc::internal::v1::{AgentMessage, DeviceReport, QosReport, Released, device_report};
 use twinrail_proto::grpc::v1::{Problem, Reason};
@@ -38,9 +38,7 @@ impl Runner {
     }
 
     fn qos_report(&self) -> QosReport {
-        let mut report = write_report(&self.datapath.qos_status());
-        report.not_enforced.extend(self.daemon.ignores_qos().map(|it| problem(Reason::QosDeviceDaemonOutdated, it)));
-        report
+        write_report(&self.datapath.qos_status())
     }
 
     fn network_problems(&self) -> Vec<Problem> {
@@ -53,10 +51,7 @@ impl Runner {
             (Reason::TimingOverridden, self.timing.overruled()),
             (Reason::StateDirUnwritable, self.unwritten.clone()),
             (Reason::DeviceDaemonHung, self.daemon.problem()),
-            (Reason::DeviceDaemonOutdated, self.daemon.too_old()),
-            (Reason::DeviceDaemonOutdated, self.daemon.ignores_vms()),
-            (Reason::DeviceDaemonOutdated, self.daemon.ignores_stand_ins(self.consents.stand_ins().next().is_some())),
-            (Reason::DeviceDaemonOutdated, self.daemon.ignores_lun_rules()),
+            (Reason::DeviceDaemonOutdated, self.daemon.outdated()),
             (Reason::SettingsPending, self.daemon.pending_settings()),
             (Reason::RdmaFailed, self.daemon.rdma_failure()),
             (Reason::ClockSkew, self.keys.problem()),
@@ -81,7 +76,6 @@ impl Runner {
             prepared: self.arrivals.reports(&devices),
             devices,
             qos: Some(self.qos_report()),
-            rails: texts(&problems),
             problems,
             applications: self.applications.reports(),
             defined: self.applications.defined(),

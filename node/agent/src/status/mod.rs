@@ -27,7 +27,7 @@ const READ_TIMEOUT: Duration = Duration::from_secs(5);
 
 #[derive(Debug, thiserror::Error)]
 pub enum StatusError {
-    #[error("no agent is running on this machine, or its version is 0.1 or 0.2")]
+    #[error("no agent is running on this machine")]
     NoAgent,
     #[error("cannot get the agent's status: {0}")]
     Fetch(io::Error),

@@ -83,11 +83,6 @@ impl LunMemory {
         named.filter_map(|(path, adapter)| Some((AdapterId(adapter), read(&path)?))).collect()
     }
 
-    pub fn identity(&self, adapter: AdapterId, lun: u32) -> Option<String> {
-        let mut stored: Stored = serde_json::from_slice(&std::fs::read(self.folder.join(file(adapter))).ok()?).ok()?;
-        Some(stored.luns.remove(&lun.try_into().ok()?)?.identity)
-    }
-
     /// Durable when it returns.
     pub fn write(&self, adapter: AdapterId, remembered: &Remembered) -> Result<(), LunMemoryError> {
         let Remembered {

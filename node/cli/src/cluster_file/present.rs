@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use tonic::Code;
 use twinrail_proto::domain::Name;
 use twinrail_proto::grpc::v1;
 
@@ -32,14 +31,8 @@ impl Present {
                 each(items, |item| Ok((own(&item.name)?, item)))?
             }};
         }
-        let access_lists: Result<_, Failure> =
-            async { Ok(read!(access_lists.list_access_lists(ListAccessListsRequest), access_lists)) }.await;
         Ok(Self {
-            access_lists: match access_lists {
-                // A director before 0.4 has none.
-                Err(Failure::Refused(status)) if status.code() == Code::Unimplemented => BTreeMap::new(),
-                other => other?,
-            },
+            access_lists: read!(access_lists.list_access_lists(ListAccessListsRequest), access_lists),
             directors: read!(directors.list_directors(ListDirectorsRequest), directors),
             servers: read!(servers.list_servers(ListServersRequest), servers),
             lans: read!(lans.list_lans(ListLansRequest), lans),

@@ -65,7 +65,6 @@ pub enum ClusterCommand {
     /// the last upgrade is not finalised, the command performs the steps itself and must keep running.
     Upgrade(upgrade::Upgrade),
     /// Complete an upgrade: enable the new release's features, and give up the rollback.
-    #[command(alias = "finalise")]
     Finalize,
     /// Replace the cluster's CA, without interrupting traffic.
     ///

@@ -3,7 +3,6 @@
 use std::time::SystemTime;
 
 use clap::{Args, Subcommand, ValueEnum};
-use twinrail_common::drain::would_stay;
 use twinrail_proto::domain::ResourceKind;
 use twinrail_proto::grpc::json::to_json;
 use twinrail_proto::grpc::v1;
@@ -244,14 +243,9 @@ async fn drain(session: &Session, name: &str, no_wait: bool, precondition: Preco
     let mut response =
         send!(session, directors.drain_director(DrainDirectorRequest { name: director.clone(), etag, force }));
     let outcome = response.outcome.clone().unwrap_or_default();
-    if session.dry_run() {
-        // A director of 0.3 does not warn of the adapters that stay.
-        if outcome.warnings.is_empty() {
-            would_stay(&director, &before.homes, &outcome.effects).iter().for_each(|stays| eprintln!("{stays}"));
-        }
-    } else if no_wait {
+    if no_wait && !session.dry_run() {
         task::mention(Some(&outcome));
-    } else {
+    } else if !session.dry_run() {
         let task = Some(outcome.task.as_str()).filter(|task| !task.is_empty());
         let result = until_empty(session, &director, before, task).await;
         result.map_err(|failure| task::mention_in(failure, Some(&outcome)))?;

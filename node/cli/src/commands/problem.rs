@@ -155,14 +155,9 @@ async fn show(session: &Session, name: &str) -> Result<(), Failure> {
 
 /// The last part of `cluster show`.
 pub fn print_overview(cluster: &v1::Cluster) {
-    let text = match &cluster.problem_list {
-        Some(list) => list_text(list, MOST_IN_OVERVIEW, SystemTime::now()),
-        None => format!(
-            "UNKNOWN: director {} is older than 0.4, and has no list of problems; use a client of its release",
-            short(&cluster.answered_by)
-        ),
-    };
-    print(&format!("\nproblems\n{text}"));
+    if let Some(list) = &cluster.problem_list {
+        print(&format!("\nproblems\n{}", list_text(list, MOST_IN_OVERVIEW, SystemTime::now())));
+    }
 }
 
 /// Output to a pipe is not wrapped, so that `grep` finds whole sentences.

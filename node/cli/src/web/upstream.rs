@@ -125,7 +125,7 @@ impl Upstream {
                 Err(_) => _ = timeout(CHECK_TIMEOUT, current.changed()).await,
             }
         }
-        Err(Status::unavailable("no director of version 0.3 or newer can be reached"))
+        Err(Status::unavailable("no director can be reached"))
     }
 
     /// Exchanges a login token for a session token. Only the director that created it knows it, so all are asked.
@@ -152,7 +152,6 @@ impl Upstream {
     }
 }
 
-/// A director of 0.2 counts as silent: it ignores session tokens, and does not report disruptions.
 async fn check(channel: Channel, limit: Duration) -> Health {
     match timeout(limit, HealthClient::new(channel).check(HealthCheckRequest { service: HEALTH_WEB.to_owned() })).await
     {

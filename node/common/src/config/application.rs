@@ -11,7 +11,7 @@ use super::{CheckConfig, Problem};
 /// Longer than the 90 s after which systemd kills a unit that does not stop.
 const TIMEOUT_S: u64 = 120;
 
-/// It is also stored with a running service. Release 0.3 must be able to read that record, so newer keys are left out.
+/// It is also stored with a running service, for the agent that has to stop it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ApplicationConfig {
@@ -23,15 +23,15 @@ pub struct ApplicationConfig {
     #[serde(default = "timeout_s")]
     pub timeout_s: u64,
     /// The user who owns the data. The default is the unit's `User=`.
-    #[serde(default, skip_serializing)]
+    #[serde(default)]
     pub user: Option<String>,
     #[serde(default, skip_serializing)]
     pub check: Option<CheckConfig>,
     /// Without a check, a start counts when the service has stayed up for this long.
-    #[serde(default = "min_uptime_s", skip_serializing)]
+    #[serde(default = "min_uptime_s")]
     pub min_uptime_s: u64,
     /// A failed service that has not stopped after this time is killed.
-    #[serde(default = "kill_after_s", skip_serializing)]
+    #[serde(default = "kill_after_s")]
     pub kill_after_s: u64,
 }
 

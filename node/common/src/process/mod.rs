@@ -12,7 +12,7 @@ pub fn set_version(version: &'static str) {
     VERSION.set(version).expect("the version is set once");
 }
 
-/// The release and the commit, such as `0.3.0+1a2b3c4`. Tests and simulators have only the release.
+/// The release and the commit, such as `0.6.0+1a2b3c4`. Tests and simulators have only the release.
 pub fn version() -> &'static str {
     VERSION.get().unwrap_or(&env!("CARGO_PKG_VERSION"))
 }

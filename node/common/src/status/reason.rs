@@ -6,7 +6,7 @@ pub fn problem(reason: Reason, text: impl Into<String>) -> Problem {
     Problem { reason: reason.into(), text: text.into() }
 }
 
-/// The reason for a text that another machine reported. 0.1 and 0.2 send no code, and later versions may
+/// The reason for a text that another machine reported. A later release may
 /// send unknown codes.
 pub fn reason_of(code: i32, text: &str) -> Reason {
     match Reason::try_from(code).unwrap_or_default() {

@@ -4,7 +4,6 @@
 mod journal;
 pub mod log_throttle;
 pub mod metrics;
-mod old_targets;
 pub mod problem_log;
 
 use std::collections::HashMap;
@@ -57,11 +56,9 @@ impl Drop for TelemetryGuard {
 /// `service` is `twinrail-director` or `twinrail-server`, `instance` the machine's name.
 pub fn start(config: &Telemetry, service: &'static str, instance: &str) -> Result<TelemetryGuard, TelemetryError> {
     let filter = match (&config.log, std::env::var("RUST_LOG")) {
-        (_, Ok(words)) => EnvFilter::try_new(old_targets::translate(&words))?,
+        (_, Ok(words)) => EnvFilter::try_new(words)?,
         (Some(words), _) if words == "error" => EnvFilter::try_new("error,openraft::raft=off")?,
-        (Some(words), _) if !["info", "warn"].contains(&words.as_str()) => {
-            EnvFilter::try_new(old_targets::translate(words))?
-        }
+        (Some(words), _) if !["info", "warn"].contains(&words.as_str()) => EnvFilter::try_new(words)?,
         (words, _) => EnvFilter::try_new(format!("{},{OF_OTHERS}", words.as_deref().unwrap_or("info")))?,
     };
     let lines = tracing_subscriber::fmt::layer().with_writer(std::io::stderr).with_target(false);

@@ -6,13 +6,13 @@
 //! | | nothing blocks it | `Stop` if there is a service or a mount, otherwise `ReleaseProfile` |
 //! | pending | nothing blocks it | as above |
 //! | stopping | the stop failed, and the move is not forced | `Finish`: the server starts the application again |
-//! | | the stop has ended, or the server is off or before 0.3 | check and flush the disks |
+//! | | the stop has ended, or the server is off | check and flush the disks |
 //! | | the agent does not answer, and the move is forced | the same |
 //! | | that check passes, and a server that was off still is | `Release` |
 //! | | that check finds a disk in use or an unfit target | `Finish`, with that problem |
 //! | starting | the application runs, or an operator has stopped it and it has its mounts | `Finish` |
 //! | | it failed, the move was planned, and the old server can take it | `Return` |
-//! | | it failed otherwise, or the server is off or before 0.3 | `Finish`, with that problem |
+//! | | it failed otherwise, or the server is off | `Finish`, with that problem |
 //! | prepared | the guest has resumed on the target | `Switch` |
 //!
 //! In all other cases the move waits. The end of a release is decided in `releases`, and the beginning of a move to a
@@ -64,8 +64,6 @@ pub enum Application {
     Unreachable,
     /// The server has been silent for seconds. The check of a release decides whether it is [off](super::silence).
     ServerSilent,
-    /// The agent runs version 0.1 or 0.2.
-    Unsupported,
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -157,7 +155,7 @@ fn after_stop(profile: &Versioned<Profile>, release: &PendingRelease, findings: 
         Some(Application::Failed(steps, problem)) if !release.force => return finish(profile, steps, Some(problem)),
         Some(Application::Stopped(steps) | Application::Failed(steps, _)) => (steps, true),
         Some(Application::Unreachable) if !release.force => return None,
-        Some(Application::Unreachable | Application::ServerSilent | Application::Unsupported) => (Vec::new(), false),
+        Some(Application::Unreachable | Application::ServerSilent) => (Vec::new(), false),
     };
     match findings.check.clone() {
         None => Some(Action::CheckRelease { stopped }),
@@ -184,7 +182,6 @@ fn after_start(profile: &Versioned<Profile>, record: &ProfileMove, findings: &Fi
         Some(Application::Busy | Application::Stopped(_) | Application::Unreachable) => None,
         Some(Application::Running(steps)) => finish(profile, steps, None),
         Some(Application::ServerSilent) => cannot_start("REASON_SERVER_OFFLINE", "is offline"),
-        Some(Application::Unsupported) => cannot_start("REASON_APPLICATION_UNKNOWN", "runs a version before 0.3"),
         Some(Application::Failed(steps, problem)) => {
             // The state machine rejects a return if the old server has no room any more.
             let may_return = record.state == MoveState::InProgress && !record.is_automatic() && !findings.is_rejected;

@@ -10,7 +10,6 @@ use twinrail_proto::domain::KeyId;
 use twinrail_proto::grpc::internal::v1::enrol_response::Admission;
 use twinrail_proto::grpc::internal::v1::{EnrolRequest, EnrolResponse};
 use twinrail_proto::grpc::v1;
-use twinrail_raft_store::state::Vocabulary;
 use twinrail_security::{Kind, PublicKey};
 
 use super::security::Keys;
@@ -69,7 +68,6 @@ impl Cluster {
             None => "a secure cluster; see docs/how-to/security.md",
             _ if config.rail != RailChoice::default() => "`rail = \"udp\"` on both rails",
             _ if config.rails.a.is_ipv6() || config.rails.b.is_ipv6() => "IPv4 on both rails",
-            _ if state.level() < Vocabulary::RELEASE_0_4 => "a cluster whose upgrade to 0.4 is finalized",
             Some(keys) => {
                 let directors = director_peers(&state).into_iter();
                 return Ok(v1::BootSettings {

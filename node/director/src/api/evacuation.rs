@@ -7,7 +7,7 @@ use twinrail_failover::spares::Decision;
 use twinrail_proto::domain::{Binding, BindingPhase, MoveProblem, Name, Profile, ResourceKind, Revision};
 use twinrail_proto::grpc::convert::{Path, parse_optional_reference, parse_reference, reference, resource_name};
 use twinrail_proto::grpc::v1::{self, evacuate_server_response::Move};
-use twinrail_raft_store::state::{Operation, Rejection, State, TaskChange, Vocabulary};
+use twinrail_raft_store::state::{Operation, Rejection, State, TaskChange};
 
 use super::call::ChangeHead;
 use super::resource::checked;
@@ -52,7 +52,7 @@ impl Api {
             let plan = self.plan_evacuation(&state, head, &server, to.as_ref())?;
             let has_moves = !plan.moves.is_empty() || !plan.replayed.is_empty();
             let is_shared = state.servers()[&server].value.shared_spare || state.director_beside(&server).is_some();
-            (plan, (has_moves || is_shared) && state.level() >= Vocabulary::RELEASE_0_5)
+            (plan, has_moves || is_shared)
         };
         // The mark comes first, so that each move is recorded as a displacement.
         let outcome = if is_marked { Some(self.set_evacuated(head, &server, true).await?) } else { None };

@@ -65,8 +65,7 @@ async fn ask(api: &Api, server: &Name, query: LogQuery) -> LogExcerpt {
     let position = query.after;
     let answer = api.cluster.inspect(server, Inspection { log: Some(query), ..Inspection::default() }).await;
     let problem = match answer.contact() {
-        Contact::Inspected | Contact::OldAgent => "the agent is older than 0.5; read the log on the server",
-        Contact::NoAnswer => "the agent does not answer",
+        Contact::Inspected | Contact::NoAnswer => "the agent does not answer",
         Contact::Silent | Contact::Recent => "the server is offline, or its agent is not attached",
     };
     answer.log.unwrap_or_else(|| LogExcerpt { position, problem: problem.to_owned(), ..LogExcerpt::default() })

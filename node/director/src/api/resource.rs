@@ -15,7 +15,7 @@ use twinrail_proto::grpc::convert::{
     write_profile, write_qos_policy, write_san, write_server, write_template, write_user,
 };
 use twinrail_proto::grpc::v1;
-use twinrail_raft_store::state::{Applied, Operation, State, Versioned, Vocabulary};
+use twinrail_raft_store::state::{Applied, Operation, State, Versioned};
 
 use super::call::{ChangeHead, Head};
 use super::page::{Page, Pager};
@@ -303,7 +303,6 @@ impl Api {
         }
         // Programs that adjust a policy's rates at a high frequency need not take turns.
         if T::KIND == ResourceKind::QosPolicy
-            && self.cluster.local_state().level() >= Vocabulary::RELEASE_0_5
             && let Some((message, if_match)) = update.without_description()
             && let Operation::UpdateQosPolicy { policy, if_match } = read(message, if_match)?
         {

@@ -159,8 +159,7 @@ async fn record_server(core: &SharedCore) -> Infallible {
     let Some(namespace) = &core.config.namespace else { match std::future::pending::<Infallible>().await {} };
     let missing_record = || {
         let state = core.state.read();
-        let is_possible =
-            state.level() >= Vocabulary::RELEASE_0_5 && state.director_beside(&namespace.server).is_none();
+        let is_possible = state.director_beside(&namespace.server).is_none();
         let own = state.directors().get(&core.own).filter(|own| is_possible && own.value.server.is_none())?;
         let director = Director { server: Some(namespace.server.clone()), ..own.value.clone() };
         Some(Operation::UpdateDirector { director, if_match: Some(own.modified) })

@@ -17,12 +17,13 @@ use twinrail_proto::grpc::internal::v1::{
 };
 use twinrail_raft_store::proposal::Proposal;
 use twinrail_raft_store::raft::TypeConfig;
-use twinrail_raft_store::state::{Applied, Change, Command, Operation, Rejection};
+use twinrail_raft_store::state::{Applied, Change, Command, Operation, Rejection, Vocabulary};
 
 use super::forward;
 use super::message::{Answer, CallError, Intent, LeaderRequest, NotLeader};
 use crate::core::{Core, SharedCore};
 use crate::raft::{self, encode};
+use crate::upgrade::raise_old_level;
 
 impl Core {
     /// Answers a call as the leader. Rare branches are boxed, because every call allocates and moves this future.
@@ -32,6 +33,11 @@ impl Core {
         }
         if request.validate_only {
             self.read_index().await?;
+        }
+        if self.state.read().level() < Vocabulary::OLDEST
+            && let Err(error) = Box::pin(raise_old_level(self)).await?
+        {
+            return Ok(Err(error));
         }
         if let Some(Err(denial)) = request.permit.as_ref().map(|it| it.check(&self.state.read()).map(drop))
             && !self.was_answered(request)

@@ -75,7 +75,6 @@ impl Cluster {
         );
         let (unknown, blocking) = match answer.contact() {
             Contact::Inspected => (None, false),
-            Contact::OldAgent => (Some("the agent runs version 0.1 or 0.2"), false),
             Contact::NoAnswer => (Some("the agent does not answer"), true),
             Contact::Recent => (Some("the agent is not attached, but the server may be running"), true),
             Contact::Silent if self.has_connected_disks(vhbas()).await => {
@@ -124,19 +123,16 @@ impl Cluster {
 
     /// What keeps the target of a move from taking the profile.
     pub(super) async fn assess_target(&self, planned: &Move, deadline: Instant) -> Vec<Disruption> {
-        let Move { profile: _, to, device_names, service, uid, has_application } = planned;
+        let Move { profile: _, to, device_names, service, uid } = planned;
         let service = service.as_ref().map(Name::to_string).unwrap_or_default();
         let inspection = Inspection { device_names: device_names.clone(), service, uid: *uid, ..Inspection::default() };
         let answer = self.inspect_until(to, inspection, deadline).await;
-        let (reason, cause) = match answer.contact() {
-            Contact::OldAgent if *has_application => {
-                (Reason::ApplicationUnknown, "needs version 0.3 for addresses, mounts, services and virtual machines")
-            }
-            Contact::OldAgent | Contact::Inspected => return self.findings(to, answer.findings),
-            _ => (Reason::ServerOffline, "is offline or its agent is not attached"),
-        };
-        let (resource, text) = (resource_name(ResourceKind::Server, to), format!("the target, server {to}, {cause}"));
-        vec![Disruption { resource, reason: reason.into(), text, blocking: true }]
+        if answer.contact() == Contact::Inspected {
+            return self.findings(to, answer.findings);
+        }
+        let resource = resource_name(ResourceKind::Server, to);
+        let text = format!("the target, server {to}, is offline or its agent is not attached");
+        vec![Disruption { resource, reason: Reason::ServerOffline.into(), text, blocking: true }]
     }
 
     /// An operator may bring two profiles of a group together, and is only warned.

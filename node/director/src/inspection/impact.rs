@@ -60,7 +60,6 @@ pub struct Move {
     pub service: Option<Name>,
     /// The user ID that the service must have.
     pub uid: Option<u32>,
-    pub has_application: bool,
 }
 
 impl Move {
@@ -68,16 +67,8 @@ impl Move {
         // A device that is named after its MAC can only be the vNIC's own, which the target may still be removing.
         let named = profile.vnics.values().filter(|it| !profile.application.vm || it.device_name.is_some());
         let device_names = named.map(|it| (it.id.0, profile.device_of(it).to_string())).collect();
-        let (service, has_application) =
-            (profile.application.service.clone(), profile.has_application() || profile.application.vm);
-        Self {
-            profile: profile.name.clone(),
-            uid: profile.service_uid(),
-            to: to.clone(),
-            device_names,
-            service,
-            has_application,
-        }
+        let service = profile.application.service.clone();
+        Self { profile: profile.name.clone(), uid: profile.service_uid(), to: to.clone(), device_names, service }
     }
 }
 

@@ -67,7 +67,6 @@ async fn application(cluster: &Cluster, profile: &Versioned<Profile>) -> Applica
     match answer.contact() {
         Contact::Silent if is_booting(cluster, &profile.value, server) => return Application::Unreachable,
         Contact::Silent => return Application::ServerSilent,
-        Contact::OldAgent => return Application::Unsupported,
         Contact::Recent | Contact::NoAnswer => return Application::Unreachable,
         Contact::Inspected => {}
     }

@@ -3,8 +3,6 @@
 use std::fs;
 use std::path::Path;
 
-use tonic::Code;
-use twinrail_common::link::LinkError;
 use twinrail_datapath::{device_of_address, port_state};
 use twinrail_proto::domain::{Name, Rail, ResourceKind, UplinkState};
 use twinrail_proto::grpc::convert::resource_name;
@@ -37,14 +35,9 @@ impl Cluster {
             let request = core.identity.request(ListDirectorPortsRequest { name });
             async move { MonitorServiceClient::new(channel).list_ports(request).await }
         };
-        let cause = match core.links.call(director, DIRECTOR_TIMEOUT, call).await {
-            Ok(response) => return Ok(response.into_inner()),
-            Err(LinkError::Refused { status, .. }) if status.code() == Code::Unimplemented => {
-                "it is older than 0.4".to_owned()
-            }
-            Err(error) => error.to_string(),
-        };
-        Err(CallError::InvalidTarget(format!("cannot list the ports of director '{director}': {cause}")))
+        let failed =
+            |error| CallError::InvalidTarget(format!("cannot list the ports of director '{director}': {error}"));
+        Ok(core.links.call(director, DIRECTOR_TIMEOUT, call).await.map_err(failed)?.into_inner())
     }
 }
 

@@ -76,7 +76,7 @@ pub async fn collect(cluster: &Cluster, mut servers: BTreeSet<Name>, version: Op
     answers.into_iter().flatten().chain([(core.own.clone(), own)]).collect()
 }
 
-/// `None` if the director is down, or older than 0.4.
+/// `None` if the director is down.
 pub async fn ask(core: &Core, director: &Name, question: &Question) -> Option<Answer> {
     let payload = encode("a request for observations", question).ok()?;
     let call = |channel| {

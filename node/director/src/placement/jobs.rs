@@ -4,8 +4,6 @@ use tracing::Instrument;
 use twinrail_common::telemetry;
 use twinrail_control::{Change, Event, Job, Losses, World, note};
 use twinrail_failover::release::Complete;
-use twinrail_proto::domain::FailoverCause;
-use twinrail_raft_store::state::Vocabulary;
 
 use crate::core::{Core, SharedCore, unix_millis};
 use crate::servers::{recovery, spares};
@@ -40,11 +38,6 @@ async fn place(core: &Core, world: &World, mut losses: Losses) -> Option<Losses>
 
 /// Returns whether all of it was accepted. A plan is refused if the state has changed since: the next turn plans again.
 async fn commit(core: &Core, change: Change) -> bool {
-    let is_new = matches!(change.cause, FailoverCause::SanLost { .. });
-    let change = match is_new && core.director_without(Vocabulary::SAN_FAILOVER).is_some() {
-        true => change.in_older_words(),
-        false => change,
-    };
     let trace_id = telemetry::trace_id(&tracing::Span::current());
     for operation in change.operations(&core.own, unix_millis(), trace_id) {
         match core.propose(core.own_command(operation)).await {

@@ -10,7 +10,7 @@ use twinrail_proto::domain::{
     Server,
 };
 use twinrail_proto::grpc::convert::adapter_name;
-use twinrail_raft_store::state::{Operation, Rejection, State, Vocabulary};
+use twinrail_raft_store::state::{Operation, Rejection, State};
 
 use crate::calls::message::{CallError, Intent};
 use crate::core::{Core, unix_millis};
@@ -40,14 +40,8 @@ impl Core {
                 homes: self.control.world().homes_on(&self.state.read(), profile, server),
                 if_match: *if_match,
             }),
-            // A director that can read a pending release can read this too, also if it is off and cannot say so.
-            Intent::Apply(cancel @ Operation::CancelRelease { profile, .. }) if self.is_pending(profile) => {
-                Ok(cancel.clone())
-            }
-            // During an upgrade, a new policy waits for `qos enforce` like the older ones.
             Intent::Apply(Operation::CreateQosPolicy(policy)) => {
-                let enforced = self.state.read().level() >= Vocabulary::RELEASE_0_3;
-                Ok(Operation::CreateQosPolicy(QosPolicy { enforced, ..policy.clone() }))
+                Ok(Operation::CreateQosPolicy(QosPolicy { enforced: true, ..policy.clone() }))
             }
             Intent::Apply(operation) => {
                 if let Operation::AttachServer { name, machine_id, rails, key: _ } = operation {
@@ -58,10 +52,7 @@ impl Core {
                 }
                 check_new_addresses(self, operation)?;
                 self.check_level(operation)?;
-                match self.director_without(Vocabulary::TAKES_BACK) {
-                    Some(_) => Ok(operation.clone()),
-                    None => Ok(self.state.read().with_former(operation.clone())),
-                }
+                Ok(self.state.read().with_former(operation.clone()))
             }
             Intent::MoveHome { profile, kind, adapter, to, if_match } => {
                 self.plan_move(profile, *kind, adapter, to, *if_match)
@@ -81,15 +72,6 @@ impl Core {
                 Ok(Operation::TransferLeadership { to: to.clone() })
             }
         }
-    }
-
-    fn is_pending(&self, profile: &Name) -> bool {
-        let state = self.state.read();
-        state
-            .profiles()
-            .get(profile)
-            .and_then(|it| it.value.binding.as_ref())
-            .is_some_and(|it| it.pending.is_some() || it.prepared.is_some())
     }
 
     fn plan_move(

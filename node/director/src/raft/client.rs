@@ -11,7 +11,6 @@ use openraft::raft::{
 };
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use tonic::Code;
 use tonic::transport::Channel;
 use twinrail_common::clock;
 use twinrail_common::link::{Identity, LinkError, Links, STORE_KEY, TARGET_KEY};
@@ -149,12 +148,7 @@ impl Connection {
             let request = self.request(DescribeStoreRequest { seen: self.seen, branch, newest, ..Default::default() });
             async move { client(channel).describe_store(request).await }
         });
-        let answer = match asked.await {
-            Ok(answer) => answer.into_inner(),
-            // The peer's version does not implement this check.
-            Err(LinkError::Refused { status, .. }) if status.code() == Code::Unimplemented => return Ok(()),
-            Err(error) => return Err(self.rpc_error(RPCTypes::AppendEntries, error)),
-        };
+        let answer = asked.await.map_err(|error| self.rpc_error(RPCTypes::AppendEntries, error))?.into_inner();
         match has_parted(&self.network.state, &answer) {
             Some(true) => {
                 let problem = format!("the store of director {peer} has changes that this cluster lacks");

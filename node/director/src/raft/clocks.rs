@@ -46,7 +46,7 @@ impl Core {
             return;
         }
         let lasts = clock::now().since(*since.get_or_insert_with(clock::now)) > AHEAD_FOR;
-        if lasts && self.leads() && self.director_without(Operation::CorrectTime.vocabulary()).is_none() {
+        if lasts && self.leads() {
             tracing::warn!(
                 seconds = ahead / 1_000,
                 "correcting the time in the replicated state, which is ahead of the directors' clocks"

@@ -115,6 +115,11 @@ pub(super) enum Answer {
 }
 
 impl Peers {
+    /// `None`: the director has not reported since this one started.
+    pub fn vocabulary_of(&self, id: u64) -> Option<Vocabulary> {
+        self.told.lock().get(&id)?.vocabulary
+    }
+
     /// This director's report for the others.
     pub fn network_report(&self) -> NetworkReport {
         let probes = self.own_probes.lock().clone();

@@ -28,6 +28,7 @@ use crate::raft::high_water::Position;
 use crate::raft::{foreign_store, has_parted, newest_change};
 use crate::recovery::look_around::{is_left_alone, was_removed};
 use crate::restart;
+use crate::upgrade::raise_old_level;
 
 const ASK_EVERY: Duration = Duration::from_secs(1);
 const ANSWER_WITHIN: Duration = Duration::from_millis(500);
@@ -65,6 +66,8 @@ pub(crate) async fn ask_for_stores(core: SharedCore) {
         core.peers.history.hears.store(heard as u32, Ordering::Relaxed);
         if core.leads() && core.read_index().await.is_ok() {
             core.peers.settled.note(clock::now());
+            // A failure is reported to the next client that asks for a change.
+            _ = raise_old_level(&core).await;
         }
         elsewhere_for = if core.belongs_elsewhere() { elsewhere_for + 1 } else { 0 };
         if core.gives_way() || elsewhere_for > 1 << restart::times().min(MOST_PATIENCE) {
@@ -129,15 +132,13 @@ impl Core {
                 ahead = (clock > 0).then(|| clock.cast_signed() - here.cast_signed());
                 (disk_used, carrier) = (answer.get_ref().disk_used, answer.get_ref().carrier.clone());
                 (network, version) = (answer.get_ref().network.clone(), answer.get_ref().version.clone());
-                // Releases that do not say it are open.
-                security = Some(answer.get_ref().security().max(Security::Open));
+                security = Some(answer.get_ref().security());
                 applied = read_position(answer.get_ref().applied_in, answer.get_ref().applied);
                 // One that votes alone may be an old copy, which gives way.
                 if answer.get_ref().voters > 1 {
                     reaches = self.certain_in(answer.get_ref());
                 }
-                let least = if clock > 0 { Vocabulary::TAKES_BACK } else { Vocabulary::RELEASE_0_1 };
-                vocabulary = Some(least.max(Vocabulary(answer.get_ref().vocabulary)));
+                vocabulary = Some(Vocabulary(answer.get_ref().vocabulary));
                 elsewhere = self.elsewhere(answer.get_ref());
                 let other = self.branches_in(answer.get_ref()).filter(|_| answer.get_ref().stays);
                 let &DescribeStoreResponse { voters, hears: heard, .. } = answer.get_ref();
@@ -147,10 +148,6 @@ impl Core {
                     self.peers.other_branch.notify_one();
                 }
                 self.read_answer(director, &answer)
-            }
-            Err(LinkError::Refused { status, .. }) if status.code() == Code::Unimplemented => {
-                vocabulary = Some(Vocabulary::RELEASE_0_1);
-                Answer::Silent
             }
             Err(LinkError::Refused { status, .. }) if status.code() == Code::PermissionDenied => {
                 Answer::Refused(format!("it refuses this director: {}", status.message()))
@@ -236,18 +233,10 @@ impl Core {
     /// A director that may not understand this vocabulary: its version is too old, or it has not reported since this
     /// director started. A director that was added but never ran has yet to show that it can read the log.
     pub fn director_without(&self, needed: Vocabulary) -> Option<Name> {
-        self.directors_without(needed).into_iter().next()
-    }
-
-    pub fn directors_without(&self, needed: Vocabulary) -> Vec<Name> {
-        // Only versions that support security can connect to a secure director.
-        if self.security.mode == twinrail_common::config::Mode::Secure && needed <= Vocabulary::ACCESS {
-            return Vec::new();
-        }
         let fresh: BTreeSet<Name> = {
             let state = self.state.read();
-            if state.vocabulary() >= needed {
-                return Vec::new();
+            if state.level() >= needed {
+                return None;
             }
             state
                 .directors()
@@ -263,8 +252,7 @@ impl Core {
             None => fresh.contains(name) && !self.control.is_alive(name),
         };
         let members = self.members.all();
-        let without = members.iter().filter(|(name, it)| it.id != self.own_id && !knows(name, it.id));
-        without.map(|(name, _)| name.clone()).collect()
+        members.iter().find(|(name, it)| it.id != self.own_id && !knows(name, it.id)).map(|(name, _)| name.clone())
     }
 
     /// The rules level of new commands. A level is finalised only when all directors have it, and none can be rolled
@@ -277,7 +265,7 @@ impl Core {
     pub fn cannot_read(&self, leader: &Name, intent: &Intent) -> bool {
         let Intent::Apply(operation) = intent else { return false };
         let id = self.members.all().get(leader).map(|it| it.id);
-        let known = id.and_then(|id| self.peers.told.lock().get(&id)?.vocabulary);
+        let known = id.and_then(|id| self.peers.vocabulary_of(id));
         known.is_some_and(|known| known < operation.vocabulary())
     }
 
@@ -323,7 +311,7 @@ impl Core {
         }
     }
 
-    /// Empty for a director that does not answer, or is of release 0.2 or older.
+    /// Empty for a director that does not answer.
     pub fn network_of(&self, director: &Name) -> Arc<NetworkReport> {
         if *director == self.own {
             return self.peers.own_network.lock().clone();

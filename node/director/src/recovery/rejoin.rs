@@ -12,7 +12,6 @@ use tonic::Code;
 use twinrail_common::clock::{self, unix_millis};
 use twinrail_common::config::DirectorConfig;
 use twinrail_common::link::Dial;
-use twinrail_failover::Health;
 use twinrail_proto::domain::{AdminState, Director, DirectorId, DirectorRole, Name, RailAddresses};
 use twinrail_raft_store::state::{Branch, Operation, State};
 use twinrail_raft_store::store::{Backup, Checks, Identity as StoreIdentity, Store, StoreError, Survivor, go_on_alone};
@@ -180,12 +179,7 @@ impl Core {
                 "servers followed a recovered or restored cluster that is no longer running; raising the revision and \
                  epochs so that they accept this cluster again"
             );
-            let operation = Operation::Outrun { revision, epoch };
-            let away = |name: &Name| self.control.health(name) == Health::Failed;
-            // The director that they followed is down and cannot confirm that it supports this operation.
-            if self.directors_without(operation.vocabulary()).iter().all(away) {
-                let _ = self.propose(self.own_command(operation)).await;
-            }
+            let _ = self.propose(self.own_command(Operation::Outrun { revision, epoch })).await;
         }
     }
 }

@@ -11,6 +11,7 @@ use tokio_stream::StreamExt;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status, Streaming};
 use twinrail_common::clock;
+use twinrail_common::upgrade::{can_join, too_old};
 use twinrail_control::recovery::Observations;
 use twinrail_control::{AgentEvent, Event};
 use twinrail_failover::grace::Boot;
@@ -156,6 +157,9 @@ impl Attaching {
     fn read(request: &AttachRequest, key: Option<KeyId>) -> Result<Self, Status> {
         let called =
             Name::new(&request.server).map_err(|error| Status::invalid_argument(format!("server: {error}")))?;
+        if !can_join(&request.version) {
+            return Err(Status::failed_precondition(too_old(&format!("the agent of server {called}"))));
+        }
         let rails = RailAddresses { a: address("rail_a", &request.rail_a)?, b: address("rail_b", &request.rail_b)? };
         Ok(Self { called, machine_id: request.machine_id.clone(), rails, key })
     }
@@ -197,7 +201,7 @@ impl AgentService for AgentEndpoint {
         lay_to_rest(&self.core, &server, &attach.has).await?;
         settle_bindings(&self.core, &server, &attach.has).await?;
         let (sender, receiver) = mpsc::channel(OUTGOING);
-        let (session, wake) = self.core.agents.attach(&server, attach.inspects.then(|| sender.downgrade()));
+        let (session, wake) = self.core.agents.attach(&server, sender.downgrade());
         self.core.agents.on_version(&server, session, &attach.version);
         self.core.agents.on_defined(&server, session, &attach.applications);
         tracing::info!(%server, session, "an agent attached");

@@ -1,7 +1,7 @@
 //! A server's assignment: its profiles, their adapters and the home of each, by the names that the server knows.
 
-use twinrail_control::needs_permit;
 use twinrail_datapath::AdapterQos;
+use twinrail_failover::permit;
 use twinrail_proto::domain::{AdapterId, Binding, BindingPhase, Mount, Name, Profile, Timing, Vhba, VlanMode, Vnic};
 use twinrail_proto::grpc::convert::{write_lun_numbers, write_lun_rules};
 use twinrail_proto::grpc::internal::v1::{
@@ -72,7 +72,7 @@ fn profile(core: &Core, state: &State, profile: &Profile) -> AssignedProfile {
         name: profile.name_there().to_string(),
         revision: state.profiles()[&profile.name].modified.0,
         releasing,
-        needs_permit: needs_permit(state, profile),
+        needs_permit: permit::is_needed(profile),
         claims: disk_claims::assigned(state, profile, &request),
         vm: profile.application.vm,
         max_restarts: profile.application.recovery.restart_limit().unwrap_or_default(),

@@ -60,12 +60,11 @@ pub(super) async fn follow_claims(cluster: &Cluster, server: &Name, reported: &N
 
 /// The claims in a profile's assignment.
 pub(super) fn assigned(state: &State, profile: &Profile, request: &Request) -> Option<AssignedClaims> {
-    let claims = &profile.binding.as_ref().filter(|_| state.level() >= Vocabulary::RELEASE_0_4)?.claims;
+    let claims = &profile.binding.as_ref()?.claims;
     Some(AssignedClaims {
         disks: Some(write_disk_claims(&claims.disks)),
         addresses: Some(write_address_claims(&claims.addresses)),
-        volumes: (state.level() >= Vocabulary::RELEASE_0_5)
-            .then(|| write_volumes(&state.expected_mount_volumes(profile))),
+        volumes: Some(write_volumes(&state.expected_mount_volumes(profile))),
         writers: request.writers.clone(),
     })
 }
@@ -77,7 +76,7 @@ fn requests(core: &Core, server: &Name) -> Vec<Request> {
 
 pub(super) fn request(core: &Core, state: &State, profile: &Profile) -> Option<Request> {
     let binding = profile.binding.as_ref().filter(|binding| binding.phase == BindingPhase::Active)?;
-    let revision = state.profiles().get(&profile.name).filter(|_| state.level() >= Vocabulary::RELEASE_0_4)?.modified;
+    let revision = state.profiles().get(&profile.name)?.modified;
     // Only a report on the profile's current revision counts, so that an old report cannot drop a claim that is in use.
     let report = core.agents.application(&binding.server, profile.name_there());
     let report = report.filter(|report| report.revision == revision.0).unwrap_or_default();

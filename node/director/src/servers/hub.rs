@@ -61,7 +61,6 @@ struct Attached {
     offer: Offer,
     applications: Vec<ApplicationReport>,
     prepared: Vec<PreparedReport>,
-    /// None: the agent is of a release that cannot inspect.
     outgoing: Option<Outgoing>,
     /// By the number of the inspection.
     awaited: BTreeMap<u64, oneshot::Sender<InspectionResult>>,
@@ -131,7 +130,7 @@ impl AgentHub {
         self.agents.lock().iter().filter_map(|(server, it)| Some((server.clone(), it.certificate_ends?))).collect()
     }
 
-    /// Empty if the agent is not attached, or is older than 0.3.
+    /// Empty if the agent is not attached.
     pub fn version(&self, server: &Name) -> String {
         self.agents.lock().get(server).map(|agent| agent.version.clone()).unwrap_or_default()
     }
@@ -247,7 +246,7 @@ impl AgentHub {
         let outgoing = {
             let mut agents = self.agents.lock();
             let agent = agents.get_mut(server).ok_or(Contact::Recent)?;
-            let outgoing = agent.outgoing.as_ref().ok_or(Contact::OldAgent)?.upgrade().ok_or(Contact::Recent)?;
+            let outgoing = agent.outgoing.as_ref().and_then(Outgoing::upgrade).ok_or(Contact::Recent)?;
             agent.awaited.retain(|_, it| !it.is_closed());
             agent.awaited.insert(number, sender);
             outgoing
@@ -292,12 +291,15 @@ impl AgentHub {
     }
 
     /// Returns the number of the new session, and what wakes its stream.
-    pub(super) fn attach(&self, server: &Name, outgoing: Option<Outgoing>) -> (u64, Arc<Notify>) {
+    pub(super) fn attach(&self, server: &Name, outgoing: Outgoing) -> (u64, Arc<Notify>) {
         let mut agents = self.agents.lock();
         let (session, wake) = (self.sessions.fetch_add(1, Ordering::Relaxed), Arc::new(Notify::new()));
         wake.notify_one();
         self.shutdowns.lock().remove(server);
-        agents.insert(server.clone(), Attached { session, wake: wake.clone(), outgoing, ..Attached::default() });
+        agents.insert(
+            server.clone(),
+            Attached { session, wake: wake.clone(), outgoing: Some(outgoing), ..Attached::default() },
+        );
         (session, wake)
     }
 
@@ -341,10 +343,7 @@ impl AgentHub {
             agent.prepared = report.prepared;
             agent.ca_progress = report.ca_progress;
             agent.rail_mbps = report.rail_mbps.filter(|it| *it > 0);
-            agent.problems = match report.problems.is_empty() {
-                true => report.rails.into_iter().map(|text| problem(Reason::Unknown, text)).collect(),
-                false => report.problems,
-            };
+            agent.problems = report.problems;
             agent.qos = report.qos.unwrap_or_default();
             for Device { adapter, problem: text, luns, vhba, carrier, reason } in report.devices {
                 agent.carriers.extend(carrier.map(|it| (AdapterId(adapter), it)));
@@ -387,7 +386,7 @@ mod tests {
             hub.on_devices(&server, session, DeviceReport { devices: devices.collect(), ..DeviceReport::default() });
         };
         assert_eq!(device(1), DeviceState::Unattached);
-        let (session, _) = hub.attach(&server, None);
+        let (session, _) = hub.attach(&server, tokio::sync::mpsc::channel(1).0.downgrade());
         assert_eq!(device(1), DeviceState::Unheard);
         say(session, &[(1, ""), (2, "the name is taken")]);
         assert_eq!(
@@ -396,7 +395,7 @@ mod tests {
         );
         say(session, &[(2, "")]);
         assert_eq!((device(1), device(2)), (DeviceState::Unheard, DeviceState::Up));
-        let (newer, _) = hub.attach(&server, None);
+        let (newer, _) = hub.attach(&server, tokio::sync::mpsc::channel(1).0.downgrade());
         say(session, &[(1, "")]);
         assert_eq!(device(1), DeviceState::Unheard, "a session that was replaced says nothing any more");
         hub.detach(&server, session);

@@ -23,7 +23,7 @@ impl Cluster {
         let report = core.agents.application(server, profile.name_there());
         let report =
             report.filter(|report| report.revision >= found.modified.0 && core.hears(server)).unwrap_or_default();
-        let should_leave = wants_spare(state, profile, condition(&report));
+        let should_leave = wants_spare(profile, condition(&report));
         let mut status = printable(report.status.unwrap_or_default());
         status.recovery_problem = match should_leave {
             true => why_it_stays(core, state, profile, status.recovery_problem),

@@ -119,7 +119,7 @@ impl FramePath for DirectorDatapath {
 
     fn port_state(&self, device: &str) -> Option<UplinkState> {
         match twinrail_datapath::port_state(device)? {
-            // Placement avoids a settling port while another one works, also under a leader of release 0.2.
+            // Placement avoids a settling port while another one works.
             UplinkState::Up if self.filters_macs(device) => Some(UplinkState::Settling),
             state => Some(state),
         }

@@ -3,8 +3,6 @@
 use std::time::Duration;
 
 use futures::future::join_all;
-use tonic::Code;
-use twinrail_common::link::LinkError;
 use twinrail_proto::domain::{AdapterId, Name, ResourceKind};
 use twinrail_proto::grpc::convert::resource_name;
 use twinrail_proto::grpc::internal::v1::ReadTrafficRequest;
@@ -37,9 +35,6 @@ impl Cluster {
             |channel| async move { HomeServiceClient::new(channel).read_traffic(core.identity.request(request)).await };
         let problem = match core.links.call(director, TIMEOUT, call).await {
             Ok(answer) => return answer.into_inner(),
-            Err(LinkError::Refused { status, .. }) if status.code() == Code::Unimplemented => {
-                "releases before 0.3 do not report rates".to_owned()
-            }
             Err(error) => error.to_string(),
         };
         let missing = MissingDirector { director: resource_name(ResourceKind::Director, director), problem };

@@ -39,12 +39,6 @@ impl Core {
             if state.suspended_guarantees().contains_key(&adapter.id) {
                 traffic.not_enforced.push(problem(Reason::GuaranteeSuspended, "the guarantee does not fit".to_owned()));
             }
-            let is_old = || self.agents.attached(server) && self.agents.version(server).is_empty();
-            if traffic.min_mbps.max(traffic.max_mbps) > 0 && is_old() {
-                let text =
-                    format!("the agent of server {server} is older than 0.3 and ignores QoS policies; upgrade it");
-                traffic.not_enforced.push(problem(Reason::QosSetupFailed, text));
-            }
             Some(AdapterTraffic {
                 adapter: adapter_name(&profile.name, adapter.kind, adapter.name),
                 server: resource_name(ResourceKind::Server, server),

@@ -9,7 +9,7 @@ use twinrail_common::telemetry::error_text;
 use twinrail_datapath::LeaseGate;
 use twinrail_proto::domain::{Director, Name, RailAddresses};
 use twinrail_proto::grpc::v1::{Problem, Reason};
-use twinrail_raft_store::state::{State, Vocabulary};
+use twinrail_raft_store::state::State;
 use twinrail_storage::san::iscsi::Ungated;
 
 use crate::core::Core;
@@ -51,7 +51,7 @@ pub async fn follow_others(core: &Core) {
 fn ungated(core: &Core) -> Vec<Ungated> {
     let state = core.state.read();
     // A director that has not answered since this one started is assumed to be set up like it.
-    let by_default = core.vhbas.sans.gate.is_some() && state.level() >= Vocabulary::RELEASE_0_5;
+    let by_default = core.vhbas.sans.gate.is_some();
     let describe = |director: &Director| {
         let last = core.peers.last_network(director.id);
         let has_gate = last.as_ref().map_or(by_default, |(_, report)| report.has_lease_gate);

@@ -38,7 +38,7 @@ use twinrail_failover::lease::grantor_wait;
 use twinrail_proto::domain::{AdapterId, Epoch, IscsiPort, Name, RailAddresses, San};
 use twinrail_proto::rail::ClusterTag;
 use twinrail_proto::rail::command::COMMAND_PORT;
-use twinrail_raft_store::state::{State, Vocabulary};
+use twinrail_raft_store::state::State;
 use twinrail_raft_store::store::StateView;
 use twinrail_storage::commands::rdma::DataPorts;
 use twinrail_storage::commands::tcp::{Listening, Refusals, TcpTargets};
@@ -157,7 +157,6 @@ impl Vhbas {
             let ports = self.sans.ports(&sans, &self.own, renew);
             if let Some(npiv) = &self.sans.npiv {
                 npiv.set_node_names(node_names(&state, own));
-                npiv.set_upgrading(state.level() < Vocabulary::RELEASE_0_4);
             }
             self.spread.lock().forget_deleted(|it| state.adapter(it).is_some());
             vhba_table(&state, &ports, own)

@@ -44,7 +44,6 @@ async fn find(selector: &str) -> Result<AdapterStatus, CniError> {
     match (links.iter().find(|it| it.ifname == vnic.name), &vnic.problem) {
         (Some(link), _) if link.ifalias.starts_with(VM_ALIAS) => Err(CniError::VirtualMachine(selector.to_owned())),
         (_, Some(problem)) => Err(unavailable(&problem.text)),
-        _ if vnic.mac.is_empty() => Err(unavailable("the running agent is older than this plugin and needs a restart")),
         (Some(link), None) if link.mac == vnic.mac => Ok(vnic),
         _ => Err(CniError::InUse(selector.to_owned())),
     }

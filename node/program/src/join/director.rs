@@ -80,7 +80,7 @@ pub fn join_director(arguments: DirectorJoin, options: &Options) -> LocalBoxFutu
 }
 
 /// Adds the directors that joined after this one to its configuration. With an empty store, it knows only the listed
-/// ones, and could not rejoin a cluster that was recovered on another. Directors older than 0.4 send no `members`.
+/// ones, and could not rejoin a cluster that was recovered on another.
 fn complete_director_list(config: &DirectorConfig, members: &str) -> Result<(), JoinError> {
     let members: Vec<InitialDirector> = serde_json::from_str(members).unwrap_or_default();
     let missing = missing_entries(&config.directors, &members);

@@ -252,10 +252,8 @@ impl Joining {
         let director = serde_json::to_string(&config.own()).expect("an entry is plain data");
         let answer = given.redeem(JoinRequest { director, ..Default::default() }).await?;
         Authority::from_secret_pem(&answer.authority)?.write(&config.security_dir())?;
-        let older = "it is older than 0.3, and cannot register a director. This machine now has the CA: write the \
-            configuration by hand";
-        let directors: Vec<InitialDirector> =
-            serde_json::from_str(&answer.directors).map_err(|_| JoinError::Refused(older.to_owned()))?;
+        let directors: Vec<InitialDirector> = serde_json::from_str(&answer.directors)
+            .map_err(|error| JoinError::Refused(format!("its list of directors is unreadable: {error}")))?;
         let next = self.setup.finish(&machine, &directors, draft)?;
         Ok(format!("director {} has joined cluster {}; {next}", machine.name, machine.cluster))
     }

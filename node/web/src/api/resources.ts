@@ -1,7 +1,6 @@
 // The collections of the API, keyed by the first segment of their resource names.
 
 import type { DescMethodUnary } from "@bufbuild/protobuf";
-import { Code, ConnectError } from "@connectrpc/connect";
 import { type AccessList, AccessListService } from "@v1/access_list";
 import { type Director, DirectorService } from "@v1/director";
 import { type Failover, FailoverService } from "@v1/failover";
@@ -66,9 +65,4 @@ export async function list(collection: Collection, pageSize: number, pageToken: 
 
 export function collectionOf(name: string): Collection {
   return name.slice(0, name.indexOf("/")) as Collection;
-}
-
-/** A director of 0.3 has no access lists. */
-export function isUnknownCollection(error: unknown): boolean {
-  return ConnectError.from(error).code === Code.Unimplemented;
 }

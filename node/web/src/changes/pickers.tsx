@@ -10,7 +10,6 @@ import { call, describe } from "../api/client";
 import { Form } from "../forms/Form";
 import { type Errors, type Field, fromDraft, type Option, type PickerProps, toDraft } from "../forms/fields";
 import { short, size } from "../model/format";
-import { isOldDirector } from "../model/problems";
 import { adapters, get, isVnic } from "../model/store";
 import { Callout, Limited } from "../ui/parts";
 import { useLoad } from "../ui/useLoad";
@@ -38,7 +37,7 @@ function Picks(props: { label: string; options?: Option[]; onPick(value: string)
 function Ports({ row, onPick, kind }: PickerProps & { kind: "lanPorts" | "sanPorts" }): JSX.Element | null {
   const name = String(row.values.director);
   async function load(): Promise<{ name: string; options: Option[] } | undefined> {
-    if (!name || isOldDirector.value) return undefined;
+    if (!name) return undefined;
     const ports = (await call(DirectorService.method.listDirectorPorts, { name }))[kind];
     return { name, options: ports.map(({ port, up }) => [port, up ? port : `${port} (down)`]) };
   }

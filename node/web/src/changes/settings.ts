@@ -30,7 +30,6 @@ import {
 } from "../forms/notations";
 import { DEFAULT_RESTARTS } from "../model/application";
 import { short } from "../model/format";
-import { isOldDirector } from "../model/problems";
 import { all } from "../model/store";
 import { DevicePicker, LunPicker, LunsPicker, TargetPicker } from "./pickers";
 
@@ -72,9 +71,8 @@ export function name(key: string): Field {
   return text(key, "Name", { required });
 }
 
-/** An old director would silently drop a description. */
 export function description(key: string): Field[] {
-  return isOldDirector.value ? [] : [text(key, "Description", { wide, placeholder: "Optional" })];
+  return [text(key, "Description", { wide, placeholder: "Optional" })];
 }
 
 /** The first name of `eth0`, `eth1`, … that is not taken. */

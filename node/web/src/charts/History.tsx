@@ -5,7 +5,6 @@ import type { JSX } from "preact";
 import { useMemo, useState } from "preact/hooks";
 import { call } from "../api/client";
 import { duration, rate, short, time } from "../model/format";
-import { isOldDirector } from "../model/problems";
 import { isFullPage, selected } from "../model/route";
 import { get } from "../model/store";
 import { BackToDetails, Callout, Limited, PageHead, Ref, Section } from "../ui/parts";
@@ -18,8 +17,7 @@ const DAY = { label: "Day", span: HistorySpan.DAY, seconds: 86_400, refreshMs: 6
 const FLOOR_BITS_PER_SECOND = 1000;
 const FLOOR_LATENCY_MS = 1;
 
-export function History({ resource }: { resource: string }): JSX.Element | null {
-  if (isOldDirector.value) return null;
+export function History({ resource }: { resource: string }): JSX.Element {
   return (
     <Section title="History">
       <Viewer resource={resource} />

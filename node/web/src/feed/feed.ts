@@ -7,7 +7,7 @@ import { TaskService } from "@v1/task";
 import { TrafficService } from "@v1/traffic";
 import { UserService } from "@v1/user";
 import { call, describe, headers, sleep, transport } from "../api/client";
-import { COLLECTIONS, type Collection, collectionOf, isUnknownCollection, list, MAX_PAGE_SIZE } from "../api/resources";
+import { COLLECTIONS, type Collection, collectionOf, list, MAX_PAGE_SIZE } from "../api/resources";
 import { byName } from "../model/format";
 import type { Status } from "./messages";
 import type { Replica } from "./replica";
@@ -84,8 +84,7 @@ export class Feed {
       const cluster = await call(ClusterService.method.getCluster, {});
       this.publish({ cluster });
       const request = { openOnly: true, pageSize: MAX_PAGE_SIZE, staleOk: true };
-      // A director without a list of problems is older than 0.4, and has no tasks either.
-      const openTasks = cluster.problemList ? (await call(TaskService.method.listTasks, request)).tasks : [];
+      const openTasks = (await call(TaskService.method.listTasks, request)).tasks;
       this.publish({ openTasks, caller: await call(UserService.method.getCaller, {}) });
       this.report("overdue", "");
     } finally {
@@ -112,10 +111,7 @@ export class Feed {
     const revisions: bigint[] = [];
     let token = "";
     do {
-      const page = await list(collection, this.pageSize(collection), token).catch((error) => {
-        if (!isUnknownCollection(error)) throw error;
-      });
-      if (!page) break;
+      const page = await list(collection, this.pageSize(collection), token);
       this.replica.applyPage(page);
       for (const item of page.items) seen.add(item.name);
       revisions.push(page.revision);

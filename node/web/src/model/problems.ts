@@ -13,6 +13,3 @@ export const noQuorum = computed(() => problems.value.find((problem) => problem.
 
 /** Why nothing may be shown as healthy. Empty while the list is current and complete. */
 export const doubt = computed(() => doubtAbout(cluster.value) || (isStale.value ? "this view is out of date" : ""));
-
-/** A director that is older than 0.4 has no problems, tasks, history or list of ports. */
-export const isOldDirector = computed(() => cluster.value !== undefined && !cluster.value.problemList);

@@ -3,7 +3,6 @@
 import type { Cluster } from "@v1/cluster";
 import { type ClusterProblem, Severity } from "@v1/problem";
 import { Reason } from "@v1/reason";
-import { short } from "./format";
 import type { Condition, Tone } from "./health";
 import { term } from "./wording";
 
@@ -21,8 +20,7 @@ export function isFault(problem: ClusterProblem): boolean {
 
 /** Why a resource without a listed problem may still have one. Empty if the list can be trusted. */
 export function doubtAbout(cluster?: Cluster): string {
-  if (!cluster) return "no director has answered yet";
-  if (!cluster.problemList) return `director ${short(cluster.answeredBy)} is older than 0.4, and cannot list problems`;
+  if (!cluster?.problemList) return "no director has answered yet";
   return cluster.problemList.incomplete || (cluster.leader ? "" : "the cluster has no leader");
 }
 

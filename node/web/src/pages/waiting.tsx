@@ -19,7 +19,6 @@ const COLUMNS: Columns<WaitingMachine> = {
   Action: { show: (machine) => <Action kind={KINDS.servers} label="Approve" change={() => approve(machine.key)} /> },
 };
 
-/** A director before 0.4 answers with an error, and has no waiting machines. */
 export function WaitingMachines(): JSX.Element | null {
   const { value, error } = useLoad(() => call(ServerService.method.listWaitingMachines, {}), []);
   if (error || !value?.machines.length) return null;

@@ -7,7 +7,7 @@ import { call } from "../api/client";
 import { Action } from "../changes/Action";
 import { acknowledge } from "../changes/followups";
 import { count, elapsed, sentence, time } from "../model/format";
-import { doubt, faults, isOldDirector, problemIndex, problems } from "../model/problems";
+import { doubt, faults, problemIndex, problems } from "../model/problems";
 import { cluster } from "../model/store";
 import { severityOf } from "../model/verdict";
 import { durationColumn, linkColumn, stateColumn, timeColumn } from "../ui/cells";
@@ -120,7 +120,7 @@ export function ProblemsPage(): JSX.Element {
       <Limited items={problems.value} step={20}>
         {(problem) => <ProblemCard key={problem.name} problem={problem} />}
       </Limited>
-      {!isOldDirector.value && <Cleared />}
+      <Cleared />
     </>
   );
 }

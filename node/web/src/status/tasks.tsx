@@ -11,8 +11,7 @@ import { followed, NOTICE_MS } from "../changes/change";
 import { actionsOf } from "../changes/followups";
 import { capital, short, time, words } from "../model/format";
 import type { Condition, Tone } from "../model/health";
-import { isOldDirector } from "../model/problems";
-import { cluster, openTasks } from "../model/store";
+import { openTasks } from "../model/store";
 import { durationColumn, linkColumn, stateColumn, timeColumn } from "../ui/cells";
 import { Icon } from "../ui/Icon";
 import { Badge, Callout, Limited, Message, PageHead, Refs } from "../ui/parts";
@@ -132,16 +131,12 @@ function Finished(): JSX.Element {
 }
 
 export function TasksPage(): JSX.Element {
-  const isRecording = !isOldDirector.value && !cluster.value?.upgradeUnfinalized;
-  const idle = isRecording
-    ? "No task is running or needs attention."
-    : "Tasks are recorded once the upgrade to 0.4 is finalised.";
   return (
     <>
       <PageHead title="Tasks" about="The deployments, moves, evacuations, refills, drains and upgrades of all users." />
-      {openTasks.value.length === 0 && <Callout tone="idle" text={idle} />}
+      {openTasks.value.length === 0 && <Callout tone="idle" text="No task is running or needs attention." />}
       <TaskCards tasks={openTasks.value} step={20} />
-      {!isOldDirector.value && <Finished />}
+      <Finished />
     </>
   );
 }

@@ -38,7 +38,6 @@ test("the fault of one uplink concerns its network, but no other uplink", () => 
 test("only a complete list from a cluster with a leader is trusted", () => {
   const leader = "directors/d1";
   expect(doubtAbout(create(ClusterSchema, { leader, problemList: {} }))).toBe("");
-  expect(doubtAbout(create(ClusterSchema, { leader }))).toContain("older than 0.4");
   expect(doubtAbout(create(ClusterSchema, { leader, problemList: { incomplete: "it is full" } }))).toBe("it is full");
   expect(doubtAbout(create(ClusterSchema, { problemList: {} }))).toContain("no leader");
 });

@@ -218,7 +218,7 @@ impl Fields {
 
     fn merge_of(&self, sent: &DynamicMessage, scope: &Scope) -> Merge<'_> {
         let is_whole = *scope == Scope::Whole;
-        let oldest = if is_whole { Release::WITH_MASKS } else { Release::FIRST };
+        let oldest = if is_whole { Release::OLDEST_CLIENT } else { Release::FIRST };
         Merge { fields: self, client: Release::needed_for(sent, self).max(oldest), is_whole }
     }
 }

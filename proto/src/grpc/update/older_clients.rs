@@ -13,7 +13,7 @@ fn releases() -> Vec<(Release, DescriptorPool)> {
         Some((release, DescriptorPool::decode(&std::fs::read(entry.path()).unwrap()[..]).unwrap()))
     };
     let releases: Vec<_> = entries.filter_map(read).collect();
-    assert!(releases.len() >= 4);
+    assert!(!releases.is_empty());
     releases
 }
 
@@ -61,12 +61,8 @@ fn a_client_never_erases_a_field_that_it_does_not_know() {
             let Some(known) = pool.get_message_by_name(resource.full_name()) else { continue };
             let present = filled(&resource, choice);
             let sent = as_written_back(&present, &known);
-            let mut scopes = vec![Scope::Known];
-            if release >= Release::WITH_MASKS {
-                let paths = resource.fields().filter(|field| known.get_field(field.number()).is_some());
-                scopes.extend(paths.map(|field| Scope::Named(vec![vec![field]])).chain([Scope::Whole]));
-            }
-            for scope in scopes {
+            let paths = resource.fields().filter(|field| known.get_field(field.number()).is_some());
+            for scope in paths.map(|field| Scope::Named(vec![vec![field]])).chain([Scope::Known, Scope::Whole]) {
                 let merged = FIELDS.merge(present.clone(), sent.clone(), &scope);
                 let erased = FIELDS.differences(&present, &merged);
                 let erased: Vec<_> = erased.iter().map(FieldDescriptor::full_name).collect();

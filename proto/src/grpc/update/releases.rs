@@ -25,7 +25,7 @@ pub struct Release(u8, u8);
 
 impl Release {
     pub const FIRST: Self = Self(0, 1);
-    pub const WITH_MASKS: Self = Self(0, 2);
+    pub const OLDEST_CLIENT: Self = Self(0, 5);
     const UNRELEASED: Self = Self(u8::MAX, 0);
 
     pub fn parse(version: &str) -> Self {

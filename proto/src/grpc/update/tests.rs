@@ -166,13 +166,9 @@ fn a_client_that_knows_a_field_can_clear_it() {
     let present = r#"{"mounts":{"data":{"options":["sync"]}},"onFailure":"ON_FAILURE_NOTHING"}"#;
     let cleared = r#"{"mounts":{"data":{}},"onFailure":"ON_FAILURE_NOTHING"}"#;
     for mask in [None, Some("mounts"), Some("*")] {
-        assert_eq!(merged("Profile", present, cleared, mask), cleared, "only a client of 0.4 knows `on_failure`");
+        assert_eq!(merged("Profile", present, cleared, mask), cleared);
     }
     assert_eq!(merged("Profile", present, r#"{"mounts":{"data":{}}}"#, Some("mounts.*.options")), cleared);
-
-    let present = r#"{"vnics":{"a":{"ipPools":["p"]}},"onServerLoss":"ON_SERVER_LOSS_STAY","apart":"b"}"#;
-    let from_0_3 = r#"{"vnics":{"a":{}},"onServerLoss":"ON_SERVER_LOSS_STAY"}"#;
-    assert_eq!(merged("Template", present, from_0_3, Some("*")), present.replace(r#""ipPools":["p"]"#, ""));
 }
 
 #[test]
@@ -183,11 +179,5 @@ fn an_update_needs_the_present_resource_only_for_the_fields_that_it_keeps() {
     let template =
         v1::Template { vnics: [("a".into(), Default::default())].into(), on_failure: 1, ..Default::default() };
     assert!(Scope::Known.kept_fields(&template).unwrap().contains(&"vnics".to_owned()));
-    assert_eq!(
-        Scope::Whole.kept_fields(&template).unwrap(),
-        ["after", "memory_bytes", "priority"],
-        "a client of 0.4 may have sent it"
-    );
-    let template = v1::Template { after: vec!["profiles/db".into()], ..template };
     assert_eq!(Scope::Whole.kept_fields(&template), Some(Vec::new()));
 }

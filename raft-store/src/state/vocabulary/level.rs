@@ -10,13 +10,13 @@ pub(super) trait Level {
 }
 
 pub(super) fn highest(levels: impl IntoIterator<Item = Vocabulary>) -> Vocabulary {
-    levels.into_iter().max().unwrap_or(Vocabulary::RELEASE_0_1)
+    levels.into_iter().fold(Vocabulary::OLDEST, Ord::max)
 }
 
 impl Vocabulary {
     /// The level of an optional feature: this level if it is used, and the lowest level otherwise.
     pub(super) fn when(self, is_used: bool) -> Self {
-        if is_used { self } else { Self::RELEASE_0_1 }
+        if is_used { self } else { Self::OLDEST }
     }
 }
 

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
-use twinrail_control::{AgentEvent, Event, PermitGrant, needs_permit};
+use twinrail_control::{AgentEvent, Event, PermitGrant};
 use twinrail_failover::agent::{AssignedAdapter, AssignedProfile, Assignment, Phase, Route};
 use twinrail_failover::application::Goal;
 use twinrail_failover::{Moment, permit, spares};
@@ -107,7 +107,7 @@ impl Director {
                 has_addresses: true,
                 has_mounts: !profile.vhbas.is_empty(),
                 has_service: true,
-                needs_permit: needs_permit(&self.state, profile),
+                needs_permit: permit::is_needed(profile),
                 restart_limit: profile.application.recovery.restart_limit(),
                 ..Goal::default()
             };

@@ -73,7 +73,7 @@ impl<'a> Login<'a> {
             observed,
             choice: Choice::new(wwpn, san.ports.departure(wwpn)),
             claim,
-            trusts_login: san.port.policy.map_or(san.ports.is_upgrading(), |policy| policy == LoginPolicy::FirstWins),
+            trusts_login: san.port.policy == Some(LoginPolicy::FirstWins),
             warnings: BTreeSet::new(),
             handler_check_at: Instant::now(),
         })

@@ -52,7 +52,6 @@ struct State {
     stopped_after: Option<Duration>,
     claims: BTreeMap<Wwn, Option<LoginStatus>>,
     departures: BTreeMap<Wwn, Departure>,
-    is_upgrading: bool,
 }
 
 /// The exclusive use of a WWPN at this director. Dropping it blocks until the port is deleted.
@@ -117,16 +116,6 @@ impl NpivPorts {
         let state = &mut *lock(&self.state);
         state.departures.retain(|wwpn, _| node_names.contains_key(wwpn));
         state.node_names = node_names;
-    }
-
-    /// Sets whether the upgrade from 0.3 is unfinished. Until then, a fabric without a declared policy is used as in
-    /// 0.3, because `first-login-wins` cannot be declared yet.
-    pub fn set_upgrading(&self, is_upgrading: bool) {
-        lock(&self.state).is_upgrading = is_upgrading;
-    }
-
-    pub(super) fn is_upgrading(&self) -> bool {
-        lock(&self.state).is_upgrading
     }
 
     pub(super) fn node_name(&self, wwpn: Wwn) -> Result<Wwn, Problem> {

@@ -103,7 +103,6 @@ enum Progress {
 /// What a command has changed.
 #[derive(Clone, Copy, Debug)]
 pub enum Change<'a> {
-    /// A cluster has no tasks until its upgrade to 0.4 is finalised.
     Deployment {
         task: Option<&'a str>,
     },

@@ -1,4 +1,4 @@
-//! The upgrade of a cluster that has no tasks: its directors run 0.3, or its last upgrade is not finalised.
+//! The upgrade or rollback of a cluster whose last upgrade is not finalised.
 //!
 //! Before each step, everything that worked at the start must work again. The command keeps no state, so it can be
 //! repeated after any failure.

@@ -2,9 +2,6 @@
 
 use twinrail_proto::grpc::v1;
 
-use super::by_client::inspect;
-use crate::session::Session;
-
 const METRICS: &str = "Metrics move from port 7401 to the API's port. In a secure cluster, give Prometheus https and a \
                        viewer's token: see docs/how-to/monitoring.md.";
 const OPEN: &str = "A machine without keys starts only with `insecure = true` in [security]. Add that to each open \
@@ -14,9 +11,7 @@ const GRACE: &str = "`cluster finalize` sets a quorum grace of 7 days, unless on
 const BACKUPS: &str = "Directors back up to /var/backups/twinrail by themselves. Disable twinrail-backup.timer, and \
                        point your copy job at the new files: see docs/how-to/recovery.md.";
 
-pub async fn print(session: &Session, cluster: &v1::Cluster) {
-    // The upgrade's own checks report a director that does not answer.
-    let Ok(process) = inspect(session, &cluster.answered_by).await else { return };
+pub fn print(process: &v1::RestartDirectorResponse, cluster: &v1::Cluster) {
     if process.running_version.starts_with("0.5.") && !process.installed_version.starts_with("0.5.") {
         eprintln!("Release 0.6 changes these defaults. The changelog has all upgrade steps.");
         steps(cluster).for_each(|step| eprintln!("* {step}"));

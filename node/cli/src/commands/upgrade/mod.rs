@@ -1,6 +1,6 @@
 //! `cluster upgrade`: restarts the directors into their installed version, one at a time.
 //!
-//! The leader does the work, and the command follows its task. For clusters without tasks, see [`by_client`].
+//! The leader does the work, and the command follows its task. For a cluster that is not finalised, see [`by_client`].
 
 mod by_client;
 mod changed_defaults;
@@ -8,7 +8,7 @@ mod changed_defaults;
 use std::time::Duration;
 
 use clap::Args;
-use twinrail_common::upgrade::STEP_TIMEOUT;
+use twinrail_common::upgrade::{STEP_TIMEOUT, can_join, too_old};
 use twinrail_proto::grpc::v1;
 
 use super::task;
@@ -35,13 +35,19 @@ impl Upgrade {
         }
         let session = &session.with_all_directors().await;
         let cluster = cluster(session).await?;
-        changed_defaults::print(session, &cluster).await;
-        let knows_tasks = cluster.problem_list.is_some();
-        let restarted = if knows_tasks && let Some(task) = running_task(session).await? {
+        // The upgrade's own checks report a director that does not answer.
+        if let Ok(process) = by_client::inspect(session, &cluster.answered_by).await {
+            if !can_join(&process.running_version) {
+                let director = format!("director {}", short(&cluster.answered_by));
+                return Err(Failure::Stopped(format!("nothing was changed: {}", too_old(&director))));
+            }
+            changed_defaults::print(&process, &cluster);
+        }
+        let restarted = if let Some(task) = running_task(session).await? {
             eprintln!("an upgrade is already running");
             follow(session, &task.name).await?;
             task.remaining.iter().map(|director| short(director)).collect()
-        } else if knows_tasks && !cluster.upgrade_unfinalized {
+        } else if !cluster.upgrade_unfinalized {
             start(session, self.restart_all).await?
         } else {
             by_client::run(session, self.restart_all).await?

@@ -4,7 +4,7 @@ mod upgrade;
 
 use std::sync::OnceLock;
 
-use tonic::{Request, Response, Status};
+use tonic::{Request, Response};
 use twinrail_control::writers;
 use twinrail_proto::domain::{QuorumGrace, ResourceKind, Revision, Timing, Upgrade};
 use twinrail_proto::grpc::convert::{
@@ -20,7 +20,6 @@ use crate::api::page::{Newest, Page, Pager};
 use crate::api::resource::checked;
 use crate::api::update::Update;
 use crate::api::{Api, audit_text};
-use crate::placement::planning::unreadable;
 use crate::problems::tasks::task_name;
 use crate::servers::lun_rules::seen_luns;
 use crate::{Intent, PathStatus};
@@ -54,7 +53,7 @@ impl v1::cluster_service_server::ClusterService for Api {
                 let timing = checked(|problems| read_timing(timing, &at.field("timing"), problems))?;
                 let (before, lost_after, grace) = before.get().copied().unwrap_or_default();
                 let read = |it| checked(|problems| read_millis(Some(it), &at.field("server_lost_after"), problems));
-                // An unchanged value is left out, so that directors of 0.2 can read the command.
+                // An unchanged value is left out, so that it does not count as chosen.
                 let server_lost_after_ms = cluster
                     .server_lost_after
                     .map(read)
@@ -83,13 +82,7 @@ impl v1::cluster_service_server::ClusterService for Api {
         let head = head.change(request_id, validate_only);
         let intent = match checked(|problems| problems.check(&Path::Root("by"), v1::RebalanceBasis::try_from(by)))? {
             v1::RebalanceBasis::Unspecified | v1::RebalanceBasis::Adapters => Intent::Rebalance,
-            v1::RebalanceBasis::Traffic => {
-                // An older leader could not decode the call.
-                if let Some(director) = self.cluster.core().director_without(Vocabulary::RELEASE_0_5) {
-                    return Err(Status::failed_precondition(unreadable(&director).to_string()));
-                }
-                Intent::RebalanceTraffic
-            }
+            v1::RebalanceBasis::Traffic => Intent::RebalanceTraffic,
         };
         let applied = self.change(&head, intent).await?;
         Ok(Response::new(v1::RebalanceResponse { outcome: Some(head.outcome(applied)) }))

@@ -6,7 +6,7 @@ use twinrail_proto::grpc::convert::{
     Path, parse_etag, parse_name, parse_optional_reference, parse_reference, read_each, read_map,
 };
 use twinrail_proto::grpc::v1;
-use twinrail_raft_store::state::{MoveStep, Operation, ProfileSpec, ServiceAction, Versioned, Vocabulary};
+use twinrail_raft_store::state::{MoveStep, Operation, ProfileSpec, ServiceAction, Versioned};
 
 use crate::api::call::{ChangeHead, Head, Reply};
 use crate::api::input::read_profile;
@@ -80,13 +80,10 @@ impl v1::profile_service_server::ProfileService for Api {
                 let wwpn = problems.check(&at.field("wwpn"), wwns.wwpn.parse());
                 wwpn.zip(problems.check(&at.field("wwnn"), wwns.wwnn.parse()))
             });
-            let mut template_addresses =
+            let template_addresses =
                 read_map(template_addresses, &Path::Root("template_addresses"), problems, |list, at, problems| {
                     read_each(&list.addresses, &at.field("addresses"), problems)
                 })?;
-            if self.cluster.local_state().level() < Vocabulary::RELEASE_0_5 {
-                template_addresses.clear();
-            }
             let (template_macs, template_wwns) = (template_macs?, template_wwns?);
             Some((
                 name?,

@@ -17,8 +17,7 @@ use std::ops::Range;
 use std::time::Duration;
 
 use futures::future::join_all;
-use tonic::{Code, Status};
-use twinrail_common::link::LinkError;
+use tonic::Status;
 use twinrail_proto::domain::{Name, ResourceKind};
 use twinrail_proto::grpc::convert::{duration, resource_name};
 use twinrail_proto::grpc::internal::v1::Payload;
@@ -110,10 +109,5 @@ async fn ask(core: &Core, director: &Name, query: &Query) -> Result<Answer, Stri
         let answer = client.read_history(core.identity.request(encode("a history query", query)?)).await?;
         Ok(decode("history", answer.get_ref())?)
     };
-    core.links.call(director, TIMEOUT, call).await.map_err(|error| match error {
-        LinkError::Refused { status, .. } if status.code() == Code::Unimplemented => {
-            "releases before 0.4 keep no history".to_owned()
-        }
-        error => error.to_string(),
-    })
+    core.links.call(director, TIMEOUT, call).await.map_err(|error| error.to_string())
 }
