@@ -14,20 +14,9 @@ use twinrail_proto::grpc::convert::read_lun_rules;
 use twinrail_proto::grpc::internal::v1 as wire;
 
 use super::application::{Assigned, Plans};
-use super::message_error::MessageError;
+use super::device::Device;
+use super::message_error::{MessageError, address, director, mask};
 use super::vhba::Assigned as AssignedVhba;
-
-/// What a device needs to be made.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Device {
-    pub name: Name,
-    pub mac: MacAddress,
-    pub mtu: Mtu,
-    /// Empty: untagged frames only.
-    pub trunk: BTreeSet<VlanId>,
-    pub further_macs: bool,
-    pub vm: Option<VmPort>,
-}
 
 /// One message of a director.
 #[derive(Clone, Debug)]
@@ -94,15 +83,6 @@ pub fn read(message: wire::DirectorMessage, vm_user: VmUser) -> Result<Heard, Me
     })
 }
 
-pub fn director(peer: wire::DirectorPeer) -> Result<(DirectorId, Name, RailAddresses), MessageError> {
-    let wire::DirectorPeer { name, rail_a, rail_b, id } = peer;
-    Ok((DirectorId(id), Name::new(name)?, RailAddresses { a: address(rail_a)?, b: address(rail_b)? }))
-}
-
-pub fn mask(luns: Vec<u32>) -> Result<BTreeSet<u16>, MessageError> {
-    luns.into_iter().map(|it| u16::try_from(it).map_err(|_| MessageError::Lun(it))).collect()
-}
-
 /// What this server has by an assignment.
 pub fn held(message: &wire::DirectorMessage) -> Vec<wire::HeldAdapter> {
     let (mut held, profiles) = (Vec::new(), message.profiles.iter().filter(|it| !it.prepared));
@@ -138,10 +118,6 @@ fn read_qos(qos: Option<wire::AssignedQos>, rail_mbps: Option<u32>, profiles: &[
 fn read_timing(timing: wire::Timing) -> Timing {
     let wire::Timing { hello_interval_ms, missed_hellos, director_lost_after_ms, lease_ms } = timing;
     Timing { hello_interval_ms, missed_hellos, director_lost_after_ms, lease_ms }
-}
-
-fn address(text: String) -> Result<IpAddr, MessageError> {
-    text.parse().map_err(|_| MessageError::Address(text))
 }
 
 fn profile(

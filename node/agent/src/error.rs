@@ -1,14 +1,13 @@
 //! Errors that stop the agent or the device daemon.
 
-use super::state_dir::StateError;
-use super::vhba::LunMemoryError;
+use super::state_dir::{FileError, StateError};
 
 #[derive(Debug, thiserror::Error)]
 pub enum AgentError {
     #[error(transparent)]
     State(#[from] StateError),
     #[error(transparent)]
-    LunMemory(#[from] LunMemoryError),
+    File(#[from] FileError),
     #[error("cannot start the datapath: {0}")]
     Datapath(#[from] twinrail_datapath::StartError),
     #[error(

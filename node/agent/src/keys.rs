@@ -13,6 +13,7 @@ use twinrail_proto::grpc::internal::v1::{Authorities, CaProgress, DirectorMessag
 use twinrail_security::{Connector, Credentials, Seconds, SecurityError, Trust, files, now};
 
 use super::error::AgentError;
+use super::message_error::read_rail_keys;
 
 /// Other programs refuse certificates from a clock that is further ahead.
 const CLOCKS_DIFFER_BY: Seconds = 3_600;
@@ -155,12 +156,6 @@ fn later(known: Option<CaProgress>, given: Option<CaProgress>) -> Option<CaProgr
         (Some(known), Some(given)) if known.fingerprint == given.fingerprint && known.step > given.step => Some(known),
         (known, given) => given.or(known),
     }
-}
-
-/// `None` unless `signing` has the length of a key.
-pub fn read_rail_keys(signing: &[u8], other: &[u8]) -> Option<RailKeys> {
-    let key = |bytes: &[u8]| bytes.try_into().ok().map(RailKey);
-    Some(RailKeys { signing: key(signing)?, other: key(other) })
 }
 
 fn write_rail_keys(folder: &Path, keys: Option<RailKeys>) -> Result<(), SecurityError> {

@@ -9,7 +9,7 @@ use twinrail_proto::domain::{AdapterId, Name, UplinkState};
 use twinrail_proto::grpc::internal::v1::HeldAdapter;
 use twinrail_proto::grpc::v1::{Problem, Reason};
 
-use super::convert::Device;
+use super::device::Device;
 
 /// Limits the agent's report. A clash with a further device is found only when a profile arrives.
 const MAX_OWN_DEVICES: usize = 1024;

@@ -7,7 +7,7 @@ use twinrail_failover::agent::Agent;
 use twinrail_proto::domain::{AdapterId, Name, RailAddresses};
 
 use super::avoided::Avoided;
-use super::convert::Device;
+use super::device::Device;
 
 /// `assigned`: a director has said what this server has.
 pub fn server_table(

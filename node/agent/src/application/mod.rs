@@ -69,8 +69,7 @@ use twinrail_proto::grpc::internal::v1::{ApplicationReport, DefinedApplication};
 use twinrail_proto::grpc::v1::{Problem, Reason};
 use twinrail_storage::commands::initiator::Timeouts;
 
-use super::AgentError;
-use super::state_dir::{LINGERS, known_machine_id, lock, machine_id};
+use super::state_dir::known_machine_id;
 use super::status::Status;
 use super::system::System;
 use super::vhba::{self, MountedLuns};
@@ -425,20 +424,10 @@ pub async fn unmanaged_units(config: &ServerConfig) -> Vec<Problem> {
     units::unmanaged(&config.definitions(), &config.mount_dir, &records).await
 }
 
-/// Stops all services and unmounts their file systems, while no agent runs. Returns what failed.
-///
-/// I/O on a mount waits without a limit. So a profile whose disk does not answer keeps its mounts and its record, for
-/// another call after the device daemon has stopped.
-pub async fn stop_applications(config: &ServerConfig) -> Result<Vec<String>, AgentError> {
-    if !config.state_dir.exists() {
-        return Ok(Vec::new());
-    }
-    let _lock = lock(&config.state_dir, LINGERS).await?;
-    let machine_id = machine_id(&config.state_dir)?;
-    if config.vhba.scsi_disks {
-        super::device_daemon::remove_abandoned_disks(config, &machine_id).await;
-    }
-    let records = records(config, &machine_id);
+/// Stops all services and unmounts their file systems. The caller holds the lock of the state directory. Returns what
+/// failed.
+pub async fn stop_all(config: &ServerConfig, machine_id: &str) -> Vec<String> {
+    let records = records(config, machine_id);
     let profiles = Setup::profiles(&records);
     let permits = Permits::load(&records, &profiles, clock::now());
     let stop = async |profile: Name| {
@@ -470,5 +459,5 @@ pub async fn stop_applications(config: &ServerConfig) -> Result<Vec<String>, Age
         };
         departed.err().map(|problem| format!("profile {profile}: {}", problem.text))
     };
-    Ok(futures::future::join_all(profiles.into_iter().map(stop)).await.into_iter().flatten().collect())
+    futures::future::join_all(profiles.into_iter().map(stop)).await.into_iter().flatten().collect()
 }

@@ -1,6 +1,7 @@
 //! The agent from start to stop.
 
 mod grace;
+pub mod leave;
 mod paths;
 mod reports;
 mod vhbas;
@@ -35,9 +36,10 @@ use super::application::{Applications, shutdown};
 use super::attach::{Attacher, LeaseRequest, stay_attached};
 use super::avoided::Avoided;
 use super::boot::boot;
-use super::convert::{self, Device};
+use super::convert;
 use super::copy::CopyMark;
 use super::datapaths::Datapaths;
+use super::device::Device;
 use super::device_daemon::{DeviceDaemon, Launch};
 use super::error::AgentError;
 use super::inspector::Inspector;

@@ -23,14 +23,6 @@ pub struct Remembered {
     pub units: BTreeMap<u16, Unit>,
 }
 
-#[derive(Debug, thiserror::Error)]
-#[error("cannot {operation} {path:?}: {source}")]
-pub struct LunMemoryError {
-    operation: &'static str,
-    path: PathBuf,
-    source: std::io::Error,
-}
-
 /// The directory of these files.
 #[derive(Clone, Debug)]
 pub struct LunMemory {
@@ -68,11 +60,11 @@ struct StoredUnit {
 }
 
 impl LunMemory {
-    pub fn open(state_dir: &Path) -> Result<Self, LunMemoryError> {
+    pub fn open(state_dir: &Path) -> Result<Self, FileError> {
         let folder = state_dir.join(FOLDER);
         match std::fs::create_dir_all(&folder) {
             Ok(()) => Ok(Self { folder }),
-            Err(source) => Err(LunMemoryError { operation: "create", path: folder, source }),
+            Err(source) => Err(FileError { operation: "create", path: folder, source }),
         }
     }
 
@@ -84,7 +76,7 @@ impl LunMemory {
     }
 
     /// Durable when it returns.
-    pub fn write(&self, adapter: AdapterId, remembered: &Remembered) -> Result<(), LunMemoryError> {
+    pub fn write(&self, adapter: AdapterId, remembered: &Remembered) -> Result<(), FileError> {
         let Remembered {
             assigned: Assigned { profile, name, mask, bound_since, mounted: _, vm_user: _, lun_rules: _ },
             units,
@@ -98,18 +90,14 @@ impl LunMemory {
             luns,
         };
         let text = serde_json::to_vec_pretty(&stored).expect("names and numbers make JSON");
-        replace(&self.folder, &file(adapter), &text).map_err(|FileError { operation, path, source }| LunMemoryError {
-            operation,
-            path,
-            source,
-        })
+        replace(&self.folder, &file(adapter), &text)
     }
 
-    pub fn forget(&self, adapter: AdapterId) -> Result<(), LunMemoryError> {
+    pub fn forget(&self, adapter: AdapterId) -> Result<(), FileError> {
         let path = self.folder.join(file(adapter));
         match std::fs::remove_file(&path) {
             Err(source) if source.kind() != std::io::ErrorKind::NotFound => {
-                Err(LunMemoryError { operation: "remove", path, source })
+                Err(FileError { operation: "remove", path, source })
             }
             _ => Ok(()),
         }
