@@ -26,7 +26,7 @@
 //! | [`permit`] | how long a protected service may run, and when it has certainly stopped | "One writer, one service" |
 //! | [`spares`] | when a server is lost, and which spare takes its profiles | "Release before activation" |
 //! | [`application`] | the order in which a server mounts, starts, stops, kills and unmounts | "One writer, one service" |
-//! | [`recovery`] | when a server restarts a failed service, and when it gives up | none |
+//! | [`repair`] | when a server restarts a failed service, and when it gives up | none |
 //! | [`agent`] | an adapter's route | "Plan, commit, execute", "Switch without waiting", "Release before activation" |
 //! | [`ahead`] | which director a server uses before a commit | "Switch without waiting" |
 //! | [`takeover`] | what a vHBA's new home does before its first command | "Storage fence" |
@@ -47,8 +47,8 @@ pub mod lease;
 pub mod permit;
 pub mod placement;
 pub mod quality;
-pub mod recovery;
 pub mod release;
+pub mod repair;
 pub mod spares;
 pub mod takeover;
 mod time;

@@ -57,6 +57,10 @@ const OTHERS: [(&str, &[&str]); 6] = [
 const WITHOUT_CIRCLES: [&str; 8] =
     ["common", "agent", "director", "program", "cli", "control", "failover", "raft-store"];
 
+/// The top-level modules of a crate, from the top down. Each uses only those that follow it.
+const LAYERS_OF_AGENT: [&str; 10] =
+    ["run", "directors", "vnic", "device_daemon", "application", "status", "vhba", "message", "error", "state"];
+
 /// What decides has no runtime and no randomness of its own.
 const NOT_IN_FAILOVER: [&str; 4] = ["tokio", "rand", "tonic", "datapath-sys"];
 
@@ -307,6 +311,24 @@ fn modules_import_each_other_in_one_direction() -> Result<()> {
         }
         let names: Vec<String> = imports.keys().map(|it| it.join("::")).collect();
         ensure!(names.is_empty(), "in {} these import each other, or from a circle: {names:?}", package.name);
+    }
+    Ok(())
+}
+
+#[test]
+fn the_directories_of_the_agent_are_layers() -> Result<()> {
+    let folder = Path::new(ROOT).join("node/agent/src");
+    let modules: BTreeMap<Vec<String>, String> =
+        sources(&folder)?.into_iter().map(|(path, text)| (module(&folder, &path), text)).collect();
+    let layer = |module: &[String]| {
+        let position = LAYERS_OF_AGENT.iter().position(|layer| module.first().is_some_and(|top| top == layer));
+        position.with_context(|| format!("{module:?} is in no layer of the agent"))
+    };
+    for (name, text) in modules.iter().filter(|(name, _)| !name.is_empty()) {
+        let own = layer(name)?;
+        for imported in imports(name, text, &modules) {
+            ensure!(layer(&imported)? >= own, "the agent's {name:?} imports {imported:?}, which is above it");
+        }
     }
     Ok(())
 }

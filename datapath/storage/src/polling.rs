@@ -23,10 +23,10 @@ const LONGEST_PAUSE: Nanos = 1_000_000_000;
 
 /// The right to poll, which the threads of a machine share. At first nobody has it.
 #[derive(Clone, Debug, Default)]
-pub struct PollPermit(Arc<Permit>);
+pub struct PollPermit(Arc<Allowance>);
 
 #[derive(Debug, Default)]
-struct Permit {
+struct Allowance {
     allowed: AtomicBool,
     taken: AtomicBool,
 }

@@ -32,7 +32,7 @@ use serde::{Deserialize, Serialize};
 use twinrail_proto::domain::{MoveProblem, Name};
 
 use crate::Moment;
-use crate::recovery::Condition;
+use crate::repair::Condition;
 pub use progress::{Progress, State, Step, StepName, StepState};
 pub use supervisor::Supervisor;
 

@@ -1,6 +1,6 @@
 //! Errors that stop the agent or the device daemon.
 
-use super::state_dir::{FileError, StateError};
+use crate::state::directory::{FileError, StateError};
 
 #[derive(Debug, thiserror::Error)]
 pub enum AgentError {

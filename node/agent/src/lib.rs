@@ -1,48 +1,38 @@
 //! A server's agent: keeps the vNICs that the directors assign to this server as real devices, and each of them connected
 //! to its home.
 //!
+//! Each directory uses only those below it.
+//!
 //! ```text
-//!   attach (one stream per director) ──▶ run: failover::agent decides ──▶ table ──▶ datapath: devices, rails
-//!        ▲                                    │                      └──▶ order ──▶ device_daemon: vHBAs, in a second process
-//!        └── said: releases, device reports ──┘        memory: the highest epochs, on disk
+//!   run             starts and stops the agent, and drives `failover::agent`, which decides: start reading here
+//!   directors       one stream to each director: assignments, reports, inspections, keys
+//!   vnic            network devices, and the datapath's table
+//!   device_daemon   the second process, which keeps disks and TAP devices while the agent restarts
+//!   application     addresses, mounts and services
+//!   status          `twinrail server status`
+//!   vhba            disks: their data path and their exports
+//!   state           what is kept on disk
 //! ```
 //!
 //! Entry points return a boxed future. Otherwise the calling crate would compile the whole future again.
 
 mod application;
-mod attach;
-mod avoided;
-mod boot;
-mod convert;
-mod copy;
-mod datapaths;
-mod device;
 mod device_daemon;
-mod diskless;
+mod directors;
 mod error;
-mod flushes;
-mod followed;
-mod inspector;
-mod keeper;
-mod keys;
-mod memory;
-mod message_error;
-mod nics;
-mod path_reports;
+mod message;
 mod run;
-mod state_dir;
+mod state;
 pub mod status;
-pub mod system;
-mod table;
-mod timing;
 mod vhba;
-mod vms;
+mod vnic;
 
 pub use application::{Continuity, addresses, unmanaged_units};
 pub use device_daemon::{run_device_daemon, stop_device_daemons};
 pub use error::AgentError;
-pub use memory::remembers_cluster;
 pub use run::leave::stop_applications;
 pub use run::{run, run_on};
-pub use state_dir::{is_running, set_machine_id};
+pub use state::directory::{is_running, set_machine_id};
+pub use state::memory::remembers_cluster;
+pub use state::system;
 pub use status::{Adapter as AdapterStatus, local_status};

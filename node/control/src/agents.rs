@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use twinrail_failover::Moment;
 use twinrail_failover::detector::Detector;
-use twinrail_failover::recovery::Condition;
+use twinrail_failover::repair::Condition;
 use twinrail_proto::domain::{MoveProblem, Name, Prepared, Rail, Revision};
 
 /// A server's path to a director on a rail, and whether the server reports it as up.

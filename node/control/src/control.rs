@@ -24,9 +24,9 @@ use crate::liveness::Liveness;
 use crate::moves::{Moves, View};
 use crate::permits::Permits;
 use crate::reconciler::{Reconciler, Stage};
-use crate::recovery::Recoveries;
 use crate::releases::{Heard, ReleaseBook};
 use crate::renewals::Renewals;
+use crate::repair::Recoveries;
 use crate::spares::Spares;
 use crate::uplinks::Uplinks;
 use crate::{

@@ -8,7 +8,7 @@ use twinrail_proto::domain::{Name, Timing};
 use twinrail_raft_store::state::Operation;
 
 use crate::moves::Task;
-use crate::recovery::Recoveries;
+use crate::repair::Recoveries;
 use crate::{Lease, LeaseGrant, Losses, LostServers, PortChange, Refusal, Renewal, ServerLease, Serving, World};
 
 #[derive(Debug, PartialEq)]

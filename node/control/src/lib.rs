@@ -46,10 +46,10 @@ mod ports;
 pub mod readdress;
 mod receipt;
 mod reconciler;
-pub mod recovery;
 mod relayed_paths;
 mod releases;
 mod renewals;
+pub mod repair;
 mod reports;
 mod spares;
 #[cfg(test)]

@@ -64,7 +64,6 @@ use super::recovery::backup::BackupEndpoint;
 use super::recovery::look_around::look_around;
 use super::rolling_upgrade::follow_upgrade;
 use super::servers::agents::AgentEndpoint;
-use super::servers::claims::ClaimBook;
 use super::servers::hub::AgentHub;
 use super::serving::frame_path::FramePath;
 use super::serving::publish::publish;
@@ -72,6 +71,7 @@ use super::serving::timing::store_timing;
 use super::vhba::{HomeEndpoint, Vhbas};
 use super::{health, restart};
 use crate::api;
+use crate::servers::clones::ClaimBook;
 use crate::servers::dependencies::follow_dependencies;
 
 /// The keepalive interval for idle clients.

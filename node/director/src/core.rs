@@ -22,12 +22,12 @@ use super::control::shared::SharedControl;
 use super::monitor::shared::Monitor;
 use super::raft::members::Members;
 use super::raft::peers::Peers;
-use super::servers::claims::ClaimBook;
 use super::servers::coverage::CoverageCache;
 use super::servers::hub::AgentHub;
 use super::serving::frame_path::FramePath;
 use super::traffic::meter::Rates;
 use super::vhba::Vhbas;
+use crate::servers::clones::ClaimBook;
 pub use twinrail_common::clock::unix_millis;
 
 pub type SharedCore = Arc<Core>;

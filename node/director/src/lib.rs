@@ -57,7 +57,7 @@ mod vhba;
 mod webhook;
 
 pub use access::caller::{Caller, Certified, Proof};
-pub use access::permit::Permit;
+pub use access::permission::Permission;
 pub use access::probe::director_with_another_ca;
 pub use access::security::{Refusal, Security};
 pub use assembly::{Director, Environment};

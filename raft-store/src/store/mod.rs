@@ -29,9 +29,9 @@ mod keys;
 mod log_shared;
 mod log_store;
 mod log_view;
+mod opening;
 mod queue;
 mod record;
-mod recovery;
 mod snapshot;
 mod state_machine;
 mod survivor;
@@ -101,7 +101,7 @@ impl Store {
         let (snapshots, image) = Snapshots::open(disk.clone(), counters.clone())?;
         let reached = image.as_ref().and_then(|image| image.meta.last_log_id);
         let voters = image.as_ref().map(|image| image.meta.last_membership.membership().voter_ids().collect());
-        let view = recovery::recover(&*disk, reached)?;
+        let view = opening::recover(&*disk, reached)?;
         tracing::info!(
             path = %disk.location().display(),
             snapshot = ?reached.map(|id| id.index()),
@@ -113,7 +113,7 @@ impl Store {
         let votes_alone = view.voters.clone().or(voters) == Some(BTreeSet::from([identity.director.0]));
         let machine = StateMachine::new(image, snapshots, checks, workers.clone());
         // The rest of the log may have to be taken back.
-        recovery::replay(&*disk, &machine, view.committed.map_or(0, |it| it.index()))?;
+        opening::replay(&*disk, &machine, view.committed.map_or(0, |it| it.index()))?;
         let log = LogStore::start(Arc::new(Shared::new(view, disk, counters.clone(), workers)))?;
         let view = machine.view();
         Ok(Self { identity, log, view, machine, counters, votes_alone, last })

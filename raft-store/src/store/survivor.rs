@@ -24,7 +24,7 @@ use twinrail_proto::domain::{Director, Name, Revision, UnixMillis};
 use super::disk::{Disk, SledDisk, durable};
 use super::snapshot::{self, Image, Snapshots};
 use super::state_machine::{Machine, StateMachine};
-use super::{Checks, Counters, Identity, StoreError, Workers, identity, keys, record, recovery};
+use super::{Checks, Counters, Identity, StoreError, Workers, identity, keys, opening, record};
 use crate::state::branch::{AHEAD, further};
 use crate::types::{LogId, SnapshotMeta, StoredMembership, TypeConfig, Vote};
 
@@ -254,10 +254,10 @@ impl<'a> Fresh<'a> {
 /// The state with everything that is in the log, and the newest term.
 fn read(disk: Arc<dyn Disk>) -> Result<(Machine, u64), StoreError> {
     let (snapshots, image) = Snapshots::open(disk.clone(), Arc::<Counters>::default())?;
-    let view = recovery::recover(&*disk, image.as_ref().and_then(|image| image.meta.last_log_id))?;
+    let view = opening::recover(&*disk, image.as_ref().and_then(|image| image.meta.last_log_id))?;
     let term = view.vote.map_or(0, |vote| vote.leader_id().term);
     let machine = StateMachine::new(image, snapshots, Checks::None, Workers::Threads);
-    recovery::replay(&*disk, &machine, u64::MAX - 1)?;
+    opening::replay(&*disk, &machine, u64::MAX - 1)?;
     Ok((machine.view().copy(), term))
 }
 

@@ -36,7 +36,7 @@ const KNOWS_PEERS_AFTER: Duration = Duration::from_secs(60);
 /// Dropping it ends the thread.
 pub(super) struct Esp(Option<(SyncSender<()>, JoinHandle<()>)>);
 
-struct Keeper {
+struct KeyInstaller {
     own: RailAddresses,
     keyring: Keyring,
     started: Instant,
@@ -57,20 +57,20 @@ impl Esp {
 
     /// The policies are in force when it returns.
     pub fn start(own: RailAddresses, keyring: &Keyring) -> io::Result<Self> {
-        let mut keeper = Keeper {
+        let mut installer = KeyInstaller {
             own,
             keyring: keyring.clone(),
             started: Instant::now(),
             installed: BTreeMap::new(),
             seen: BTreeMap::new(),
         };
-        keeper.audit()?;
+        installer.audit()?;
         let (stop, stopped) = mpsc::sync_channel(0);
         let run = move || {
             let mut looks = 0;
             while stopped.recv_timeout(LOOK_EVERY) == Err(RecvTimeoutError::Timeout) {
                 looks = (looks + 1) % AUDIT_EVERY;
-                keeper.look(looks == 0);
+                installer.look(looks == 0);
             }
         };
         let thread = std::thread::Builder::new().name("esp".into()).spawn(run)?;
@@ -95,7 +95,7 @@ impl Drop for Esp {
     }
 }
 
-impl Keeper {
+impl KeyInstaller {
     /// Puts the policies back, and reads which associations there are.
     fn audit(&mut self) -> io::Result<()> {
         for policy in Rail::ALL.into_iter().flat_map(|rail| policies(self.own.on(rail).is_ipv6())) {

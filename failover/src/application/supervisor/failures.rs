@@ -18,7 +18,7 @@ use super::{Flow, Halt, Supervisor};
 use crate::Moment;
 use crate::application::StepName::{Mounts, Start};
 use crate::application::{Action, CHECK_EVERY, Goal, Host, Problem, Progress, Record, Report, problem, reason};
-use crate::recovery::{AFTERMATH, Attempts, Backoff, Condition, Next, SLOW_RETRY};
+use crate::repair::{AFTERMATH, Attempts, Backoff, Condition, Next, SLOW_RETRY};
 
 /// A file system that fails more often without an outage is probably corrupt.
 const MAX_REMOUNTS: u32 = 3;

@@ -8,8 +8,8 @@ use twinrail_proto::domain::Name;
 
 use super::records;
 use super::setup::Setup;
-use crate::state_dir::known_machine_id;
-use crate::system::Stay;
+use crate::state::directory::known_machine_id;
+use crate::state::system::Stay;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Continuity {

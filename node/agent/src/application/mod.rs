@@ -69,10 +69,10 @@ use twinrail_proto::grpc::internal::v1::{ApplicationReport, DefinedApplication};
 use twinrail_proto::grpc::v1::{Problem, Reason};
 use twinrail_storage::commands::initiator::Timeouts;
 
-use super::state_dir::known_machine_id;
 use super::status::Status;
-use super::system::System;
 use super::vhba::{self, MountedLuns};
+use crate::state::directory::known_machine_id;
+use crate::state::system::System;
 use catalog::Catalog;
 pub use continuity::Continuity;
 use dependencies::Dependencies;

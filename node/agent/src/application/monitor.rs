@@ -23,7 +23,7 @@ use super::mounts::{await_disks, probe_disks};
 use super::report::read_problem;
 use super::service::{Processes, Service};
 use super::{check, survey};
-use crate::system::System;
+use crate::state::system::System;
 
 const WHILE_STARTING: Duration = Duration::from_millis(250);
 /// The interval at which the processes are checked afterwards.

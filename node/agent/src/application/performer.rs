@@ -25,7 +25,7 @@ use super::report::{Findings, Reported, read_problem};
 use super::service::Service;
 use super::setup::Setup;
 use super::{Shared, units, volumes, writers};
-use crate::system::System;
+use crate::state::system::System;
 
 #[derive(Clone, Debug, PartialEq)]
 pub enum Wanted {

@@ -13,7 +13,7 @@ use twinrail_proto::grpc::convert::{read_address_claims, read_volumes};
 use twinrail_proto::grpc::internal::v1 as wire;
 use twinrail_proto::grpc::v1::{Problem, Reason};
 
-use crate::message_error::MessageError;
+use crate::message::MessageError;
 use crate::status::Status;
 
 #[derive(Clone, Debug, PartialEq, Eq)]

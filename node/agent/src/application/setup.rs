@@ -24,7 +24,7 @@ use super::mounts::Mounted;
 use super::plan::{Devices, Nic, Node, Plan};
 use super::service::Service;
 use super::{addresses, volumes};
-use crate::system::System;
+use crate::state::system::System;
 use crate::vhba::users_of;
 
 /// The index recorded for a device that is in a container. No device has it, so the device is configured when it returns.

@@ -10,7 +10,7 @@ use twinrail_proto::grpc::convert::{read_lun_rules, write_lun_rules};
 use twinrail_proto::grpc::internal::v1::{DirectorPeer, HolderOrder, holder_order};
 use twinrail_storage::commands::initiator::{Home, Timeouts};
 
-use crate::message_error::{MessageError, director, mask, read_rail_keys};
+use crate::message::{MessageError, director, mask, read_rail_keys};
 use crate::vhba::{Assigned, MountedLuns, Way};
 
 /// The vHBAs that this server has, and no others.

@@ -20,7 +20,7 @@ use super::socket::{Address, Connection, accept};
 use super::taps;
 use crate::AgentError;
 use crate::application::PermitGuard;
-use crate::state_dir::machine_id;
+use crate::state::directory::machine_id;
 use crate::vhba::Common;
 
 /// As `ps` shows it.

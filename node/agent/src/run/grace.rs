@@ -13,7 +13,7 @@ use twinrail_proto::grpc::internal::v1::{AgentMessage, ServerLeaseGrant, ServerL
 use twinrail_proto::rail::command::COMMAND_PORT;
 
 use super::Runner;
-use crate::attach::LeaseRequest;
+use crate::directors::attach::LeaseRequest;
 
 impl Runner {
     pub(super) fn grant_server_leases(&mut self, LeaseRequest { director, request, stream }: LeaseRequest) {

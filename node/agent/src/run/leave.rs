@@ -5,7 +5,7 @@ use twinrail_common::config::ServerConfig;
 use crate::application::stop_all;
 use crate::device_daemon::remove_abandoned_disks;
 use crate::error::AgentError;
-use crate::state_dir::{LINGERS, lock, machine_id};
+use crate::state::directory::{LINGERS, lock, machine_id};
 
 /// Stops all services and unmounts their file systems. Returns what failed.
 ///

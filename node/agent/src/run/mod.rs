@@ -1,5 +1,6 @@
 //! The agent from start to stop.
 
+mod diskless;
 mod grace;
 pub mod leave;
 mod paths;
@@ -33,25 +34,26 @@ use twinrail_proto::grpc::internal::v1::{AgentMessage, AttachRequest, DirectorMe
 use twinrail_proto::grpc::v1::Problem;
 
 use super::application::{Applications, shutdown};
-use super::attach::{Attacher, LeaseRequest, stay_attached};
-use super::avoided::Avoided;
-use super::boot::boot;
-use super::convert;
-use super::copy::CopyMark;
-use super::datapaths::Datapaths;
-use super::device::Device;
 use super::device_daemon::{DeviceDaemon, Launch};
 use super::error::AgentError;
-use super::inspector::Inspector;
-use super::keeper::{Durable, Keeper};
-use super::keys::Keys;
-use super::memory::{self, Learnt};
-use super::state_dir::{LINGERS, StateError, lock, machine_id};
-use super::table::server_table;
-use super::timing::{AgentTiming, SHORTEST_REFRESH};
 use super::vhba::{Assigned, Common};
-use super::vms::{self, Arrivals};
-use super::{diskless, nics, status};
+use crate::directors::assignment;
+use crate::directors::attach::{Attacher, LeaseRequest, stay_attached};
+use crate::directors::inspector::Inspector;
+use crate::directors::keys::Keys;
+use crate::directors::timing::{AgentTiming, SHORTEST_REFRESH};
+use crate::state::boot::boot;
+use crate::state::clone_mark::CopyMark;
+use crate::state::directory::{LINGERS, StateError, lock, machine_id};
+use crate::state::memory::{self, Learnt};
+use crate::state::writer::{Durable, MemoryWriter};
+use crate::status;
+use crate::vnic::avoided::Avoided;
+use crate::vnic::datapaths::Datapaths;
+use crate::vnic::device::Device;
+use crate::vnic::problems;
+use crate::vnic::table::server_table;
+use crate::vnic::vms::{self, Arrivals};
 
 /// Assignments that wait to be decided upon; directors wait when the agent is slow.
 const HEARD: usize = 64;
@@ -64,7 +66,7 @@ struct Runner {
     avoided: Avoided,
     /// The connections that test whether an unreachable director's machine is on.
     probes: BTreeMap<Name, Vec<std::net::TcpStream>>,
-    keeper: Keeper,
+    memory_writer: MemoryWriter,
     keys: Keys,
     datapath: ServerDatapath,
     path_table: watch::Sender<Arc<PathTable>>,
@@ -135,7 +137,7 @@ async fn run_until_told(
     let (request_sender, mut lease_requests) = mpsc::channel(HEARD);
     let (memory, learnt) = memory::read(&config.state_dir)?;
     let (_status_socket, mut status_requests) = status::serve(launch.is_some());
-    let (keeper, mut durable) = Keeper::start(config.state_dir.clone());
+    let (memory_writer, mut durable) = MemoryWriter::start(config.state_dir.clone());
     let vhba_news = Arc::new(Notify::new());
     let daemon = DeviceDaemon::start(Common::open(&config, machine_id.clone())?, launch, vhba_news.clone()).await;
     let uses_kernel_devices = devices.is_none();
@@ -143,7 +145,7 @@ async fn run_until_told(
     let mut runner = Runner::start(
         &config,
         devices,
-        (Agent::new(memory), learnt, keeper, daemon, keys),
+        (Agent::new(memory), learnt, memory_writer, daemon, keys),
         machine_id,
         news,
         heard_sender,
@@ -206,18 +208,18 @@ async fn run_until_told(
                 runner.timing.keep(&runner.datapath);
                 refresh.reset_after(runner.timing.refresh_interval());
                 runner.change_consents(|consents| consents.tick(clock::now()));
-                runner.disabled = nics::disabled(&runner.devices);
-                runner.disabled.extend(nics::failed(runner.datapath.repair()));
+                runner.disabled = problems::disabled(&runner.devices);
+                runner.disabled.extend(problems::failed(runner.datapath.repair()));
                 runner.look_at_datapaths();
                 // What had the name of a device may be gone.
-                if runner.reported.values().any(Option::is_some) || nics::lacks_tap(&runner.devices) {
+                if runner.reported.values().any(Option::is_some) || problems::lacks_tap(&runner.devices) {
                     runner.publish();
                 }
             }
             _ = look_at_ways.tick(), if uses_kernel_devices => {
                 runner.rails = route_check::check(config.rails.addresses(), &runner.directors);
                 runner.rail_speeds.update(RailSpeeds::read(config.rails.addresses()));
-                runner.own_devices = nics::own_devices(&runner.learnt.has);
+                runner.own_devices = problems::own_devices(&runner.learnt.has);
                 runner.report_network();
             }
             Some(reply) = status_requests.recv() => drop(reply.send(runner.status(&config))),
@@ -244,7 +246,7 @@ impl Runner {
     fn start(
         config: &ServerConfig,
         devices: Box<dyn Devices>,
-        (agent, learnt, keeper, daemon, keys): (Agent, Learnt, Keeper, DeviceDaemon, Keys),
+        (agent, learnt, memory_writer, daemon, keys): (Agent, Learnt, MemoryWriter, DeviceDaemon, Keys),
         machine_id: String,
         news: mpsc::Sender<Event>,
         heard: mpsc::Sender<DirectorMessage>,
@@ -300,7 +302,7 @@ impl Runner {
             consents: Consents::default(),
             avoided: Avoided::default(),
             probes: BTreeMap::new(),
-            keeper,
+            memory_writer,
             keys,
             datapath,
             path_table,
@@ -337,11 +339,11 @@ impl Runner {
     }
 
     fn hear(&mut self, message: DirectorMessage, vm_user: VmUser) {
-        let (has, new_key) = (convert::held(&message), self.keys.hear(&message));
+        let (has, new_key) = (assignment::held(&message), self.keys.hear(&message));
         let has_quorum_lease = !message.lacks_quorum_lease;
         self.applications.dependencies.on_assignment(&message.director, &message.profiles);
         let booting = self.applications.shared.system.clone().map(|system| (system, message.profiles.clone()));
-        let mut heard = match convert::read(message, vm_user) {
+        let mut heard = match assignment::read(message, vm_user) {
             Ok(heard) => heard,
             Err(error) => {
                 tracing::error!(%error, "cannot decode an assignment from a director");
@@ -385,7 +387,7 @@ impl Runner {
             self.applications.assign(heard.plans, rails.collect());
             if (&self.learnt.directors, &self.learnt.has) != (&self.directors, &has) {
                 (self.learnt.directors, self.learnt.has) = (self.directors.clone(), has);
-                self.keeper.persist(self.agent.memory(), &self.learnt);
+                self.memory_writer.persist(self.agent.memory(), &self.learnt);
             }
         }
         tracing::debug!(%from, revision = revision.0, ?effects, "assignment received");
@@ -438,7 +440,7 @@ impl Runner {
                 }
                 Effect::Create { adapter, .. } => tracing::info!(adapter = adapter.0, "adapter created"),
                 Effect::Remove { adapter } => tracing::info!(adapter = adapter.0, "adapter removed"),
-                Effect::Persist => self.keeper.persist(self.agent.memory(), &self.learnt),
+                Effect::Persist => self.memory_writer.persist(self.agent.memory(), &self.learnt),
                 Effect::AcknowledgeRelease { profile, revision } => self.acknowledge_release(profile, revision),
                 Effect::Refuse(Refusal::OldRevision { .. }) => {}
                 Effect::Refuse(refusal) => tracing::warn!(%refusal, "rejected an assignment"),
@@ -480,7 +482,7 @@ impl Runner {
         let report = self.datapath.publish(table);
         self.follow_vhbas();
         self.problems.tell(&report.problems, "the assignment");
-        devices.extend(nics::failed(report).map(|(id, problem)| (id, Some(problem))));
+        devices.extend(problems::failed(report).map(|(id, problem)| (id, Some(problem))));
         if devices != self.reported {
             self.reported = devices;
             self.look_at_datapaths();

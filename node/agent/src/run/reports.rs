@@ -10,7 +10,7 @@ use twinrail_proto::grpc::internal::v1::{AgentMessage, DeviceReport, QosReport, 
 use twinrail_proto::grpc::v1::{Problem, Reason};
 
 use super::Runner;
-use crate::keeper::Durable;
+use crate::state::writer::Durable;
 use crate::status::{Facts, Status};
 
 /// Released profiles that are repeated to directors; older ones have been completed without.

@@ -52,7 +52,7 @@ impl Runner {
         let gone = self
             .releasing
             .extract_if(.., |profile, _| !self.daemon.may_have(profile) && !self.applications.delays_release(profile));
-        gone.for_each(|(profile, revision)| self.keeper.acknowledge(profile, revision));
+        gone.for_each(|(profile, revision)| self.memory_writer.acknowledge(profile, revision));
         self.say();
     }
 
@@ -61,7 +61,7 @@ impl Runner {
         if self.daemon.may_have(&profile) || self.applications.delays_release(&profile) {
             self.releasing.insert(profile, revision);
         } else {
-            self.keeper.acknowledge(profile, revision);
+            self.memory_writer.acknowledge(profile, revision);
         }
     }
 }

@@ -10,7 +10,7 @@ use twinrail_proto::grpc::internal::v1::device_report::Device;
 use twinrail_proto::grpc::internal::v1::{ApplicationReport, DeviceReport, HeldAdapter};
 use twinrail_proto::grpc::v1::Reason;
 
-use crate::memory::Directors;
+use crate::state::memory::Directors;
 use crate::vhba::Assigned;
 
 /// What the agent knows.

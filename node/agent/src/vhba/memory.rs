@@ -12,7 +12,7 @@ use twinrail_storage::scsi::Lun;
 use twinrail_storage::translate::{UnitFacts, Unmap, WriteSame};
 
 use super::Assigned;
-use crate::state_dir::{FileError, replace};
+use crate::state::directory::{FileError, replace};
 
 const FOLDER: &str = "vhbas";
 

@@ -3,7 +3,7 @@
 //! ```text
 //!   assigned ──▶ Vhbas ──▶ Running, for each vHBA:
 //!                            datapath::disks::Vhba    one thread: home, discovery, I/O
-//!                            Keeper                   one thread: exports and memory follow what the discovery found
+//!                            Exporter                 one thread: exports and memory follow what the discovery found
 //! ```
 //!
 //! * Exports are there from the start on, as they were before ([`memory`]); their I/O waits for a home.
@@ -14,9 +14,9 @@
 mod assigned;
 mod closes;
 mod common;
+mod exporter;
 mod exports;
 mod files;
-mod keeper;
 mod loops;
 mod memory;
 mod needs;
@@ -52,7 +52,7 @@ use twinrail_storage::polling::PollPermit;
 
 pub use assigned::Assigned;
 pub use common::Common;
-use keeper::Keeper;
+use exporter::Exporter;
 pub use memory::LunMemory;
 use memory::Remembered;
 pub use needs::MountedLuns;
@@ -97,7 +97,7 @@ struct Running {
     assigned: Assigned,
     way: Way,
     vhba: Arc<Vhba>,
-    keeper: Keeper,
+    exporter: Exporter,
     /// Since when it is going. There is no way back: it gets no other home.
     released: Option<Instant>,
 }
@@ -183,7 +183,7 @@ impl Vhbas {
 
     /// Takes note of those that have gone, and begins what had to wait for that. Call it now and then while one is going.
     pub fn reconcile(&mut self) {
-        self.running.retain(|_, it| !it.keeper.has_ended());
+        self.running.retain(|_, it| !it.exporter.has_ended());
         for (adapter, running) in &mut self.running {
             match self.wanted.get(adapter).filter(|(it, _)| it.same_stay(&running.assigned)) {
                 Some((assigned, way)) if running.released.is_none() => {
@@ -207,8 +207,8 @@ impl Vhbas {
 
     /// What is to be told of them. `names`: of the directors.
     pub fn reports(&self, names: &BTreeMap<DirectorId, Name>) -> impl Iterator<Item = device_report::Device> {
-        self.running.iter().map(|(&adapter, Running { assigned, vhba, keeper, .. })| {
-            report::device((adapter, assigned), &keeper.told(), &vhba.path(), vhba.counts(), names)
+        self.running.iter().map(|(&adapter, Running { assigned, vhba, exporter, .. })| {
+            report::device((adapter, assigned), &exporter.told(), &vhba.path(), vhba.counts(), names)
         })
     }
 
@@ -238,11 +238,11 @@ impl Vhbas {
             scsi_disks: self.common.settings.scsi_disks,
         };
         match self.try_begin(adapter, &assigned, config) {
-            Ok((vhba, keeper)) => {
+            Ok((vhba, exporter)) => {
                 tracing::info!(adapter = adapter.0, profile = %assigned.profile, vhba = %assigned.name, "vHBA started");
                 vhba.set_rules(assigned.lun_rules.clone());
                 let way = Way { up: [true; 2], ..Way::default() };
-                let mut running = Running { assigned, way, vhba, keeper, released: None };
+                let mut running = Running { assigned, way, vhba, exporter, released: None };
                 if let Some((assigned, way)) = self.wanted.get(&adapter) {
                     running.adopt(assigned, way.clone(), &self.common.settings);
                 }
@@ -257,27 +257,27 @@ impl Vhbas {
         adapter: AdapterId,
         assigned: &Assigned,
         config: VhbaConfig,
-    ) -> std::io::Result<(Arc<Vhba>, Keeper)> {
-        let bell = keeper::Bell::default();
+    ) -> std::io::Result<(Arc<Vhba>, Exporter)> {
+        let bell = exporter::Bell::default();
         let rings = bell.clone();
         let vhba = Arc::new(Vhba::start(config, Box::new(move || rings.look()))?);
-        let keeper =
-            Keeper::start(adapter, assigned.clone(), &self.common, Arc::clone(&vhba), bell, Arc::clone(&self.news))?;
-        Ok((vhba, keeper))
+        let exporter =
+            Exporter::start(adapter, assigned.clone(), &self.common, Arc::clone(&vhba), bell, Arc::clone(&self.news))?;
+        Ok((vhba, exporter))
     }
 }
 
 impl Drop for Vhbas {
     /// All vHBAs flush at the same time.
     fn drop(&mut self) {
-        self.running.values().for_each(|it| it.keeper.stop());
+        self.running.values().for_each(|it| it.exporter.stop());
     }
 }
 
 impl Running {
     fn release(&mut self) {
-        self.keeper.release();
-        // The keeper may wait for the kernel, which waits for I/O that no home will take.
+        self.exporter.release();
+        // The exporter may wait for the kernel, which waits for I/O that no home will take.
         if self.released.get_or_insert_with(Instant::now).elapsed() >= LAST_WRITES
             && self.vhba.path().attached.is_none()
         {
@@ -288,7 +288,7 @@ impl Running {
     fn adopt(&mut self, assigned: &Assigned, way: Way, settings: &VhbaSettings) {
         if self.way.mounted != way.mounted {
             self.vhba.set_awaited(way.mounted.kept.clone());
-            self.keeper.set_mounted(way.mounted.clone());
+            self.exporter.set_mounted(way.mounted.clone());
         }
         if self.way.timeouts != way.timeouts {
             self.vhba.set_timeouts(way.timeouts.or(configured_timeouts(settings)).unwrap_or(Timeouts::NONE));
@@ -298,7 +298,7 @@ impl Running {
             self.vhba.set_rules(assigned.lun_rules.clone());
         }
         if self.assigned != *assigned {
-            self.keeper.assign(assigned.clone());
+            self.exporter.assign(assigned.clone());
             self.assigned = assigned.clone();
         }
         // Before the home, so that the first command is already in the class.

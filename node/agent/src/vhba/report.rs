@@ -9,8 +9,8 @@ use twinrail_proto::grpc::internal::v1 as wire;
 use twinrail_proto::grpc::v1::Reason;
 use twinrail_storage::disks::{Counts, DiskState, Outage, Path};
 
+use super::exporter::Told;
 use super::exports::Place;
-use super::keeper::Told;
 use super::{Assigned, memory};
 
 pub fn device(

@@ -16,7 +16,7 @@
 //! | prepared | the guest has resumed on the target | `Switch` |
 //!
 //! In all other cases the move waits. The end of a release is decided in `releases`, and the beginning of a move to a
-//! spare in `spares` and `recovery`.
+//! spare in `spares` and `repair`.
 
 use twinrail_proto::domain::{
     BindingPhase, MoveProblem, MoveState, Name, PendingRelease, PhaseTime, Prepared, Profile, ProfileMove, Revision,

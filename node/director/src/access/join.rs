@@ -12,7 +12,7 @@ use twinrail_raft_store::state::{Operation, State};
 use twinrail_security::{Kind, PublicKey, Seconds, TOKEN_LIFETIME, Token, now};
 
 use super::caller::{Caller, Proof};
-use super::permit::Permit;
+use super::permission::Permission;
 use super::security::{Keys, Refusal};
 use crate::calls::cluster::Cluster;
 use crate::calls::message::CallError;
@@ -28,7 +28,7 @@ pub struct JoinEndpoint {
 
 impl Cluster {
     /// The token, and when it ends. A director's token names only this director.
-    pub fn make_token(&self, keys: &Keys, kind: Kind, name: &Name, maker: Option<Permit>) -> (String, Seconds) {
+    pub fn make_token(&self, keys: &Keys, kind: Kind, name: &Name, maker: Option<Permission>) -> (String, Seconds) {
         let core = self.core();
         let members = core.members.all();
         let authorities = keys.authorities();

@@ -3,23 +3,23 @@
 use parking_lot::Mutex;
 use twinrail_security::{Seconds, Secret, TOKEN_LIFETIME};
 
-use super::permit::Permit;
+use super::permission::Permission;
 
 /// Holds at most one token for each user.
 #[derive(Default)]
 pub struct Logins(Mutex<Vec<Login>>);
 
 pub struct Login {
-    pub user: Permit,
+    pub user: Permission,
     /// None: root.
-    pub creator: Option<Permit>,
+    pub creator: Option<Permission>,
     secret: Secret,
     ends: Seconds,
 }
 
 impl Logins {
     /// Returns the token and its expiry time.
-    pub fn create(&self, user: Permit, creator: Option<Permit>, now: Seconds) -> (String, Seconds) {
+    pub fn create(&self, user: Permission, creator: Option<Permission>, now: Seconds) -> (String, Seconds) {
         let ((text, secret), ends) = (Secret::generate(), now + TOKEN_LIFETIME.as_secs());
         let mut unused = self.0.lock();
         unused.retain(|it| it.ends >= now && it.user.key != user.key);
@@ -47,7 +47,7 @@ mod tests {
     #[test]
     fn only_the_newest_token_of_a_user_works_once_and_in_time() {
         let logins = Logins::default();
-        let user = Permit {
+        let user = Permission {
             user: Name::new("anna").unwrap(),
             key: KeyId([1; 16]),
             roles: Vec::new(),

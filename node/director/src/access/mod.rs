@@ -11,7 +11,7 @@ mod enrol;
 pub mod join;
 pub mod listen;
 pub mod login;
-pub mod permit;
+pub mod permission;
 pub mod probe;
 pub mod rotation;
 pub mod security;

@@ -18,7 +18,7 @@ use twinrail_security::{
 };
 
 use super::login::Logins;
-use super::permit::Permit;
+use super::permission::Permission;
 use super::waiting::WaitingMachines;
 
 /// Cheap to clone.
@@ -39,7 +39,7 @@ pub struct Keys {
     /// Tokens for directors hold only at the process that has made them, which knows the unspent ones.
     pub token_scope: [u8; 16],
     /// With their ends, and the users who made them.
-    pub(super) unspent_tokens: Mutex<BTreeMap<u64, (Seconds, Option<Permit>)>>,
+    pub(super) unspent_tokens: Mutex<BTreeMap<u64, (Seconds, Option<Permission>)>>,
     pub logins: Logins,
     pub(super) waiting: WaitingMachines,
     /// Whose keys the keyring has; a director has no key id.

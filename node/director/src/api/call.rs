@@ -14,7 +14,7 @@ use twinrail_raft_store::state::{Applied, Change, Effect, RequestId, State};
 use super::gate::Admitted;
 use super::{Api, status};
 use crate::problems::tasks::{task_at, task_name};
-use crate::{Caller, Checked, GuardError, Intent, LeaderRequest, Permit, StateRef, digest, new_request_id};
+use crate::{Caller, Checked, GuardError, Intent, LeaderRequest, Permission, StateRef, digest, new_request_id};
 
 /// The default deadline of a call, which is longer than an election.
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(10);
@@ -36,7 +36,7 @@ pub type Reply<M> = Result<Response<M>, Status>;
 #[derive(Clone, Debug)]
 pub struct Head {
     actor: String,
-    permit: Option<Permit>,
+    permit: Option<Permission>,
     deadline: Instant,
 }
 
@@ -72,13 +72,13 @@ impl Head {
     }
 
     /// None: the caller needs no role.
-    pub fn permit(&self) -> Option<&Permit> {
+    pub fn permit(&self) -> Option<&Permission> {
         self.permit.as_ref()
     }
 
     /// Narrows the roles that the call accepts.
     pub fn requiring(self, roles: &[Role]) -> Self {
-        Self { permit: self.permit.map(|it| Permit { roles: roles.to_vec(), ..it }), ..self }
+        Self { permit: self.permit.map(|it| Permission { roles: roles.to_vec(), ..it }), ..self }
     }
 
     pub fn change(self, request_id: String, validate_only: bool) -> ChangeHead {

@@ -13,7 +13,7 @@ use twinrail_security::{Authority, Kind, SessionToken, api_token, now};
 
 use super::permissions::{Need, need};
 use super::status;
-use crate::{Caller, Certified, Cluster, Permit, Proof, Refusal};
+use crate::{Caller, Certified, Cluster, Permission, Proof, Refusal};
 
 /// A refused user may have been created or changed a moment ago, at another director.
 const CATCHES_UP_WITHIN: Duration = Duration::from_secs(1);
@@ -27,7 +27,7 @@ pub struct Admitted {
     /// For the audit trail. None: nothing is proved.
     pub name: Option<String>,
     /// None: no role is needed.
-    pub permit: Option<Permit>,
+    pub permit: Option<Permission>,
     /// The caller presented a session token instead of a certificate.
     pub is_session: bool,
 }
@@ -100,8 +100,13 @@ async fn admit_session(cluster: &Cluster, caller: &Caller, token: &str, path: &s
         Need::Nothing => &Role::ALL,
         Need::UserKey => return Err(status::denied("this call requires a user certificate".to_owned())),
     };
-    let permit =
-        Permit { user: principal.name.clone(), key, roles: roles.to_vec(), is_token: false, session_ca: Some(signer) };
+    let permit = Permission {
+        user: principal.name.clone(),
+        key,
+        roles: roles.to_vec(),
+        is_token: false,
+        session_ca: Some(signer),
+    };
     let admitted = check(cluster, permit).await;
     if admitted.is_err() {
         cluster.note_refusal(format!("user {}", principal.name), method(path)).await;
@@ -130,7 +135,8 @@ async fn admit_token(cluster: &Cluster, caller: &Caller, hash: KeyId, path: &str
         return Err(refuse(&format!("API token '{token}' of user '{user}' has expired")));
     }
     let name = format!("user {user} (token {token})");
-    let permit = |roles: &[Role]| Permit { user, key: hash, roles: roles.to_vec(), is_token: true, session_ca: None };
+    let permit =
+        |roles: &[Role]| Permission { user, key: hash, roles: roles.to_vec(), is_token: true, session_ca: None };
     let admitted = match need(path).ok_or_else(|| unimplemented(path))? {
         Need::Role(roles) => check(cluster, permit(roles)).await,
         Need::Nothing => check(cluster, permit(&Role::ALL)).await,
@@ -165,8 +171,13 @@ async fn admit_certified(cluster: &Cluster, caller: &Certified, need: Need, path
             )));
         }
         (Kind::User, _) => {
-            let permit =
-                Permit { user: principal.name.clone(), key, roles: roles.to_vec(), is_token: false, session_ca: None };
+            let permit = Permission {
+                user: principal.name.clone(),
+                key,
+                roles: roles.to_vec(),
+                is_token: false,
+                session_ca: None,
+            };
             match check(cluster, permit).await {
                 Ok(admitted) => {
                     cluster.confirm_certificate(&caller.certificate).await;
@@ -180,7 +191,7 @@ async fn admit_certified(cluster: &Cluster, caller: &Certified, need: Need, path
     Err(refusal)
 }
 
-async fn check(cluster: &Cluster, permit: Permit) -> Result<Admitted, Status> {
+async fn check(cluster: &Cluster, permit: Permission) -> Result<Admitted, Status> {
     if cluster.permits(&permit).is_err() {
         catch_up(cluster).await;
     }

@@ -9,7 +9,7 @@ use twinrail_security::Principal;
 
 use super::cluster::Cluster;
 use super::message::CallError;
-use crate::access::permit::{Denial, Permit};
+use crate::access::permission::{Denial, Permission};
 use crate::access::security::{Keys, Refusal, Security};
 
 /// A refused caller waits no longer for its entry in the audit trail.
@@ -36,7 +36,7 @@ impl Cluster {
     }
 
     /// The user's present name, by what this director has applied.
-    pub fn permits(&self, permit: &Permit) -> Result<Name, CallError> {
+    pub fn permits(&self, permit: &Permission) -> Result<Name, CallError> {
         if let (Some(signer), Ok(keys)) = (permit.session_ca, self.keys())
             && keys.authorities().trusted().all(|ca| ca.fingerprint() != signer)
         {

@@ -6,8 +6,8 @@ use serde::{Deserialize, Serialize};
 use twinrail_proto::domain::{AdapterKind, Name, Revision};
 use twinrail_raft_store::state::{Applied, Operation, Rejection, RequestId};
 
-use crate::access::permit::{Denial, Permit};
-use crate::servers::claims::ClaimError;
+use crate::access::permission::{Denial, Permission};
+use crate::servers::clones::ClaimError;
 
 /// What a client wants. An operation is committed as it is; the others need a plan, which the leader makes.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -108,7 +108,7 @@ pub struct LeaderRequest {
     pub asked: Option<u64>,
     /// None: no role is needed.
     #[serde(default)]
-    pub permit: Option<Permit>,
+    pub permit: Option<Permission>,
 }
 
 /// The id of a request whose caller gave no id.

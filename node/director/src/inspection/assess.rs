@@ -16,7 +16,7 @@ use super::impact::{Impact, Move, OnServer, Stop, deployed};
 use super::inspect::signs_in;
 use super::ports::describe_fault;
 use crate::calls::cluster::Cluster;
-use crate::servers::recovery::not_apart;
+use crate::servers::repair::not_apart;
 
 #[derive(Clone, Copy, Debug)]
 pub struct Mode {

@@ -17,7 +17,7 @@ use super::assess::Mode;
 use super::impact::{Impact, Move};
 use crate::calls::cluster::Cluster;
 use crate::calls::message::{Answer as CallAnswer, CallError};
-use crate::servers::recovery::failure;
+use crate::servers::repair::failure;
 
 /// For one check, through every director if necessary.
 const CHECK_TIMEOUT: Duration = Duration::from_secs(30);

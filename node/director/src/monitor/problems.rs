@@ -31,7 +31,7 @@ const TRUSTED_WITHOUT_LEASE: Duration = Duration::from_secs(2);
 pub async fn watch_problems(core: SharedCore) {
     let cluster = Cluster::new(core.clone());
     let mut ticks = clock::every(INTERVAL);
-    let mut keeper = None;
+    let mut recorder = None;
     let mut quorum_since = None;
     loop {
         ticks.tick().await;
@@ -39,23 +39,23 @@ pub async fn watch_problems(core: SharedCore) {
         quorum_since = has_lease.then(|| quorum_since.unwrap_or_else(|| core.cluster_time()));
         let received = core.monitor.current.lock().received;
         if let Some(at) = received {
-            keeper = None;
+            recorder = None;
             let trusted_for = if has_lease { TRUSTED_FOR } else { TRUSTED_WITHOUT_LEASE };
             if !core.leads() && clock::now().since(at) < trusted_for {
                 continue;
             }
         }
-        keeper.get_or_insert_with(|| Keeper::new(&core)).update(&cluster, quorum_since).await;
+        recorder.get_or_insert_with(|| ProblemRecorder::new(&core)).update(&cluster, quorum_since).await;
     }
 }
 
 /// The memory of a director while it computes the list itself.
-struct Keeper {
+struct ProblemRecorder {
     list: List,
     disks: DiskWatch,
 }
 
-impl Keeper {
+impl ProblemRecorder {
     fn new(core: &Core) -> Self {
         let now = now(core);
         let mut list = List::new(&core.monitor.snapshot().problems, now);

@@ -6,7 +6,7 @@ use twinrail_control::{Change, Event, Job, Losses, World, note};
 use twinrail_failover::release::Complete;
 
 use crate::core::{Core, SharedCore, unix_millis};
-use crate::servers::{recovery, spares};
+use crate::servers::{repair, spares};
 
 pub(crate) async fn run(core: SharedCore, job: Job) {
     let mut left = None;
@@ -14,7 +14,7 @@ pub(crate) async fn run(core: SharedCore, job: Job) {
         Job::Place(world, losses) => left = place(&core, &world, losses).await,
         Job::HandOver(successor) => _ = core.hand_over(&successor).await,
         Job::ReplaceServers(lost) => spares::replace(&core, &lost).await,
-        Job::Recover(due) => recovery::recover(&core, &due).await,
+        Job::Recover(due) => repair::recover(&core, &due).await,
         Job::SettleGraces(operation) => _ = core.propose(core.own_command(*operation)).await,
         Job::EndReleases(complete) => end_releases(&core, complete).await,
     }

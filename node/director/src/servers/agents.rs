@@ -12,7 +12,7 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status, Streaming};
 use twinrail_common::clock;
 use twinrail_common::upgrade::{can_join, too_old};
-use twinrail_control::recovery::Observations;
+use twinrail_control::repair::Observations;
 use twinrail_control::{AgentEvent, Event};
 use twinrail_failover::grace::Boot;
 use twinrail_proto::domain::{KeyId, Name, RailAddresses, Revision};
@@ -23,12 +23,12 @@ use twinrail_proto::grpc::internal::v1::{AgentMessage, AttachRequest, DirectorMe
 use twinrail_raft_store::state::{Operation, Rejection, State};
 use twinrail_security::Certificate;
 
-use super::claims::{ClaimError, known_elsewhere};
+use super::clones::{ClaimError, known_elsewhere};
 use super::disk_claims::follow_claims;
 use super::held::{REGISTER_TIMEOUT, lay_to_rest};
 use super::live_moves::notify_targets;
-use super::recovery::observations;
 use super::renewal::{Renewal, has_same_keys};
+use super::repair::observations;
 use super::reported::settle_bindings;
 use crate::access::caller::{Caller, Certified};
 use crate::access::security::Refusal;

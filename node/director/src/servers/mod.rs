@@ -18,7 +18,7 @@
 
 pub mod agents;
 pub mod assignment;
-pub mod claims;
+pub mod clones;
 mod condition;
 pub mod coverage;
 pub mod dependencies;
@@ -28,8 +28,8 @@ pub mod held;
 pub mod hub;
 mod live_moves;
 pub mod lun_rules;
-pub mod recovery;
 mod renewal;
+pub mod repair;
 mod reported;
 mod shared_disks;
 pub mod spares;

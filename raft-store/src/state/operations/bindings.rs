@@ -5,7 +5,7 @@ use twinrail_proto::domain::{
 };
 
 use super::homes::{arrive, leave};
-use super::{displacements, move_records, recovery};
+use super::{displacements, move_records, repair};
 use crate::state::draft::{Draft, adapter_path};
 use crate::state::{Rejection, rules};
 
@@ -140,7 +140,7 @@ pub(super) fn complete_release(
     revision: Revision,
 ) -> Result<(), Rejection> {
     let target = check_release(draft, profile, from, revision)?;
-    recovery::on_left(draft, profile, from)?;
+    repair::on_left(draft, profile, from)?;
     let Some(server) = target else {
         check_no_homes(draft, profile, homes)?;
         let released = draft.edit::<Profile>(profile)?;

@@ -21,8 +21,8 @@ mod pools;
 mod profiles;
 mod qos_policies;
 mod receipts;
-mod recovery;
 mod rename;
+mod repair;
 mod replaced_machines;
 mod servers;
 mod templates;
@@ -181,7 +181,7 @@ fn run_on_profiles(draft: &mut Draft<'_>, operation: &Operation) -> Result<(), R
         DeferRelease { profile, release, if_match } => bindings::defer(draft, profile, release, *if_match),
         CancelRelease { profile, if_match } => bindings::cancel(draft, profile, *if_match),
         AdvanceMove { profile, step, if_match } => moves::advance(draft, profile, step, *if_match),
-        ControlService { profile, action, if_match } => recovery::control(draft, profile, *action, *if_match),
+        ControlService { profile, action, if_match } => repair::control(draft, profile, *action, *if_match),
         Claim { profile, claims, if_match, volumes, luns } => {
             claims::replace(draft, profile, claims, *if_match)?;
             luns::change(draft, profile, luns)?;

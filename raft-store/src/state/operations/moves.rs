@@ -16,7 +16,7 @@ use twinrail_proto::domain::{
 
 use super::bindings::releasable;
 use super::move_records::{begin, cut, file, finish, keep, new, of_loss, supersede, with_steps};
-use super::{recovery, vms};
+use super::{repair, vms};
 use crate::state::draft::Draft;
 use crate::state::{MoveStep, Rejection};
 
@@ -66,11 +66,11 @@ pub(super) fn advance(
             file(draft, profile, ProfileMove { state, problem, ..of_loss(draft, binding.server, *silent_ms) })
         }
         (MoveStep::Relocate { spare, failure, force }, None, BindingPhase::Active) => {
-            recovery::note_failure(draft, profile, &binding.server)?;
+            repair::note_failure(draft, profile, &binding.server)?;
             leave_after_failure(draft, profile, binding.server, spare, failure, *force)
         }
         (MoveStep::Revert { to, failure, force }, None, BindingPhase::Active) => {
-            recovery::note_return(draft, profile, &binding.server, to)?;
+            repair::note_return(draft, profile, &binding.server, to)?;
             leave_after_failure(draft, profile, binding.server, to, failure, *force)
         }
         (MoveStep::Prepare { to }, None, BindingPhase::Active) => vms::prepare(draft, profile, to),

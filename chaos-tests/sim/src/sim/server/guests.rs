@@ -1,4 +1,4 @@
-//! The guests that migrate to this server. As in `node/agent/src/vms.rs`, the fact that a guest has resumed outlives the
+//! The guests that migrate to this server. As in `node/agent/src/vnic/vms.rs`, the fact that a guest has resumed outlives the
 //! agent, but not a power loss. The guest on the source never stops.
 
 use std::collections::BTreeSet;

@@ -6,12 +6,12 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use twinrail_control::moves::Application;
-use twinrail_control::recovery::{Observations, Observed};
+use twinrail_control::repair::{Observations, Observed};
 use twinrail_control::{AgentEvent, PermitGrant};
 use twinrail_failover::Moment;
 use twinrail_failover::application::{Action, Report, State, Wanted, reason};
 use twinrail_failover::permit::{Permit, RENEW_EVERY};
-use twinrail_failover::recovery::Condition;
+use twinrail_failover::repair::Condition;
 use twinrail_proto::domain::{Name, Revision};
 
 use super::{Server, TICK};

@@ -13,7 +13,7 @@ use crate::api::call::{ChangeHead, Head, Reply};
 use crate::api::gate::Admitted;
 use crate::api::resource::checked;
 use crate::api::{Api, status};
-use crate::{CallError, Caller, Intent, Permit, Proof, Refusal};
+use crate::{CallError, Caller, Intent, Permission, Proof, Refusal};
 
 /// Root gets a director's token without an entry in the audit trail after this: the majority may wait for that director.
 const NOTED_WITHIN: Duration = Duration::from_secs(1);
@@ -114,7 +114,7 @@ fn write((secret, ends): (String, Seconds)) -> v1::Token {
 
 impl Api {
     /// The named user, or else the caller. Permissions are tied to a key, so a user without one gets a placeholder.
-    async fn login_user(&self, head: &Head, named: Option<Name>, validate_only: bool) -> Result<Permit, Status> {
+    async fn login_user(&self, head: &Head, named: Option<Name>, validate_only: bool) -> Result<Permission, Status> {
         let caller = head.permit().map(|it| self.cluster.permits(it)).transpose().map_err(status::of_call)?;
         let no_user = || CallError::InvalidTarget("root cannot log in: name a user with --user".to_owned());
         let user = named.or(caller).ok_or_else(|| status::of_call(no_user()))?;
@@ -124,7 +124,7 @@ impl Api {
             let operation = Operation::SetUserKey { user: user.clone(), key };
             self.change(&head.clone().change(String::new(), validate_only), Intent::Apply(operation)).await?;
         }
-        Ok(Permit { user, key, roles: Role::ALL.to_vec(), is_token: false, session_ca: None })
+        Ok(Permission { user, key, roles: Role::ALL.to_vec(), is_token: false, session_ca: None })
     }
 
     fn token(

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use twinrail_proto::domain::RailAddresses;
 
-use super::state_dir::replace;
+use super::directory::replace;
 
 const FILE: &str = "copy";
 

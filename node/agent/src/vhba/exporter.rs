@@ -64,7 +64,7 @@ impl Bell {
 }
 
 /// Keeps the exports and the memory of one vHBA in step with what its discovery has found. Dropping it closes the exports.
-pub struct Keeper {
+pub struct Exporter {
     bell: Bell,
     shared: Arc<Shared>,
     thread: Option<JoinHandle<()>>,
@@ -102,7 +102,7 @@ struct Thread {
     news: Arc<Notify>,
 }
 
-impl Keeper {
+impl Exporter {
     pub fn start(
         adapter: AdapterId,
         assigned: Assigned,
@@ -129,7 +129,7 @@ impl Keeper {
             news,
         };
         let rings = bell.clone();
-        let thread = std::thread::Builder::new().name("vhba-keeper".into()).spawn(move || thread.run(&rings))?;
+        let thread = std::thread::Builder::new().name("vhba-exporter".into()).spawn(move || thread.run(&rings))?;
         bell.look();
         Ok(Self { bell, shared, thread: Some(thread) })
     }
@@ -163,7 +163,7 @@ impl Keeper {
     }
 }
 
-impl Drop for Keeper {
+impl Drop for Exporter {
     fn drop(&mut self) {
         self.stop();
         if self.thread.take().is_some_and(|it| it.join().is_err()) {

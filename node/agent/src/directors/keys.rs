@@ -7,13 +7,13 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use twinrail_common::config::ServerConfig;
 use twinrail_common::link::Dial;
-use twinrail_datapath::auth::{Keyring, RailKey, RailKeys};
+use twinrail_datapath::auth::{Keyring, RailKeys};
 use twinrail_proto::domain::{Name, RailAddresses};
 use twinrail_proto::grpc::internal::v1::{Authorities, CaProgress, DirectorMessage};
 use twinrail_security::{Connector, Credentials, Seconds, SecurityError, Trust, files, now};
 
-use super::error::AgentError;
-use super::message_error::read_rail_keys;
+use crate::error::AgentError;
+use crate::message::read_rail_keys;
 
 /// Other programs refuse certificates from a clock that is further ahead.
 const CLOCKS_DIFFER_BY: Seconds = 3_600;

@@ -1,9 +1,9 @@
-//! The status of applications, and the director's part in [`twinrail_control::recovery`].
+//! The status of applications, and the director's part in [`twinrail_control::repair`].
 
 use twinrail_common::status::reason::problem;
 use twinrail_control::fleet;
-use twinrail_control::recovery::{Observations, Observed, Recoveries, next_spare, wants_spare};
-use twinrail_failover::recovery::Condition;
+use twinrail_control::repair::{Observations, Observed, Recoveries, next_spare, wants_spare};
+use twinrail_failover::repair::Condition;
 use twinrail_failover::spares::is_protected;
 use twinrail_proto::domain::{MoveProblem, Name, Profile, Revision};
 use twinrail_proto::grpc::convert::write_move_problem;

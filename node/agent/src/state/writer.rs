@@ -11,8 +11,8 @@ use tokio::sync::{Notify, mpsc};
 use twinrail_failover::agent::Memory;
 use twinrail_proto::domain::{Name, Revision};
 
+use super::directory::StateError;
 use super::memory::{self, Learnt};
-use super::state_dir::StateError;
 
 /// Results that wait to be taken; each is followed by a write, so there is never more than one.
 const RESULTS: usize = 4;
@@ -39,18 +39,18 @@ impl Pending {
 }
 
 #[derive(Clone, Default)]
-pub struct Keeper {
+pub struct MemoryWriter {
     pending: Arc<Mutex<Pending>>,
     wake: Arc<Notify>,
 }
 
-impl Keeper {
+impl MemoryWriter {
     /// Starts the writer, which ends with the receiver. After an error it tries again.
     pub fn start(folder: PathBuf) -> (Self, mpsc::Receiver<Result<Durable, StateError>>) {
-        let keeper = Self::default();
+        let memory_writer = Self::default();
         let (sender, results) = mpsc::channel(RESULTS);
-        tokio::spawn(keeper.clone().write(folder, sender));
-        (keeper, results)
+        tokio::spawn(memory_writer.clone().write(folder, sender));
+        (memory_writer, results)
     }
 
     pub fn persist(&self, memory: &Memory, learnt: &Learnt) {
@@ -98,11 +98,11 @@ mod tests {
     #[tokio::test]
     async fn an_acknowledgement_comes_after_what_was_persisted_before_it() {
         let folder = tempfile::tempdir().unwrap();
-        let (keeper, mut results) = Keeper::start(folder.path().to_owned());
+        let (memory_writer, mut results) = MemoryWriter::start(folder.path().to_owned());
         let memory = Memory { revision: Revision(9), ..Memory::default() };
         let profile: Name = "web".parse().unwrap();
-        keeper.persist(&memory, &Learnt::default());
-        keeper.acknowledge(profile.clone(), Revision(8));
+        memory_writer.persist(&memory, &Learnt::default());
+        memory_writer.acknowledge(profile.clone(), Revision(8));
         let durable = results.recv().await.unwrap().unwrap();
         assert_eq!(durable, Durable::from([(profile, Revision(8))]));
         assert_eq!(memory::read(folder.path()).unwrap().0, memory);
@@ -112,10 +112,10 @@ mod tests {
     async fn a_disk_that_fails_is_told_and_tried_again() {
         let folder = tempfile::tempdir().unwrap();
         let missing = folder.path().join("later");
-        let (keeper, mut results) = Keeper::start(missing.clone());
+        let (memory_writer, mut results) = MemoryWriter::start(missing.clone());
         let profile: Name = "web".parse().unwrap();
-        keeper.persist(&Memory { revision: Revision(9), ..Memory::default() }, &Learnt::default());
-        keeper.acknowledge(profile.clone(), Revision(8));
+        memory_writer.persist(&Memory { revision: Revision(9), ..Memory::default() }, &Learnt::default());
+        memory_writer.acknowledge(profile.clone(), Revision(8));
         assert!(results.recv().await.unwrap().is_err());
         std::fs::create_dir(&missing).unwrap();
         let durable = loop {

@@ -36,7 +36,7 @@ pub fn mask(luns: Vec<u32>) -> Result<BTreeSet<u16>, MessageError> {
     luns.into_iter().map(|it| u16::try_from(it).map_err(|_| MessageError::Lun(it))).collect()
 }
 
-pub fn address(text: String) -> Result<IpAddr, MessageError> {
+fn address(text: String) -> Result<IpAddr, MessageError> {
     text.parse().map_err(|_| MessageError::Address(text))
 }
 

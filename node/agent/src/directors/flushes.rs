@@ -10,7 +10,7 @@ use tokio::sync::watch;
 use tokio::time::{Instant, timeout};
 use twinrail_proto::grpc::v1::Reason;
 
-use super::vhba::usage;
+use crate::vhba::usage;
 
 /// How long an inspection waits for a flush.
 const WAIT: Duration = Duration::from_secs(1);

@@ -27,7 +27,11 @@ fn moving() -> Recovery {
 impl Bench {
     fn new(recovery: Recovery) -> Self {
         let mut bench = Self { state: founded(1), agents: Agents::new() };
-        bench.apply(Operation::Finalize { level: Vocabulary::NEWEST.0, luns: Vec::new(), quorum_grace: None });
+        bench.apply(Operation::Finalize {
+            level: twinrail_raft_store::state::Vocabulary::NEWEST.0,
+            luns: Vec::new(),
+            quorum_grace: None,
+        });
         for host in 1..=6 {
             let called = name(&format!("s{host}"));
             let rails = RailAddresses { a: [10, 1, 1, host].into(), b: [10, 2, 1, host].into() };

@@ -1,6 +1,6 @@
 //! Moves of applications that have failed on a running server.
 //!
-//! The server itself [restarts](twinrail_failover::recovery) a service. The leader acts on what the server reports:
+//! The server itself [restarts](twinrail_failover::repair) a service. The leader acts on what the server reports:
 //!
 //! | the application | next |
 //! |---|---|
@@ -13,7 +13,7 @@
 //! [`moves`](crate::moves) does the other steps.
 
 use twinrail_failover::permit;
-use twinrail_failover::recovery::Condition;
+use twinrail_failover::repair::Condition;
 use twinrail_failover::spares::Agents;
 use twinrail_proto::domain::{
     BindingPhase, MAX_RECOVERY_MOVES, MoveProblem, MoveState, Name, OnFailure, Profile, ProfileMove,

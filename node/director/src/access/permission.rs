@@ -7,7 +7,7 @@ use twinrail_raft_store::state::State;
 use twinrail_security::{Fingerprint, now};
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct Permit {
+pub struct Permission {
     /// As the certificate says.
     pub user: Name,
     pub key: KeyId,
@@ -37,7 +37,7 @@ fn words(roles: &[Role]) -> String {
     roles.iter().map(Role::to_string).collect::<Vec<_>>().join(", ")
 }
 
-impl Permit {
+impl Permission {
     pub fn check<'a>(&self, state: &'a State) -> Result<&'a User, Denial> {
         let user = if self.is_token {
             let valid = state.api_token(self.key).filter(|(_, (_, token))| now() < token.expires / 1_000);

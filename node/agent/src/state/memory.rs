@@ -10,7 +10,7 @@ use twinrail_failover::agent::Memory;
 use twinrail_proto::domain::{AdapterId, Epoch, Name, RailAddresses, Revision, UnixMillis};
 use twinrail_proto::grpc::internal::v1::HeldAdapter;
 
-use super::state_dir::{StateError, cannot, replace};
+use super::directory::{StateError, cannot, replace};
 
 const FILE: &str = "epochs.json";
 

@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 use twinrail_proto::domain::{AdapterId, Name, OS_SERVICE};
 use twinrail_proto::grpc::internal::v1::AssignedProfile;
 
-use super::application::Plans;
-use super::system::{Stay, System, reset};
-use super::vhba::Assigned;
+use crate::application::Plans;
+use crate::state::system::{Stay, System, reset};
+use crate::vhba::Assigned;
 
 /// Takes the profiles of an accepted assignment. Resets the machine if they lack the one that it has booted, and adds
 /// each boot LUN to its profile's mounts.

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use serde::{Deserialize, Serialize};
 use twinrail_proto::domain::Name;
 
-use super::state_dir::{FileError, replace};
+use super::directory::{FileError, replace};
 
 /// Exists if this kernel is a profile's.
 const BOOTED: &str = "booted.json";

@@ -20,10 +20,10 @@ use twinrail_proto::grpc::internal::v1::{
 };
 use twinrail_proto::grpc::v1::Reason;
 
-use super::application;
 use super::flushes::Flushes;
-use super::nics::is_vnic;
-use super::vhba::usage::{Use, uses};
+use crate::application;
+use crate::vhba::usage::{Use, uses};
+use crate::vnic::problems::is_vnic;
 
 /// How long to wait for the device daemon to report a vHBA that has just been assigned.
 const REPORTED_WITHIN: Duration = Duration::from_secs(1);

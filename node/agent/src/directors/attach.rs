@@ -22,11 +22,11 @@ use twinrail_proto::grpc::internal::v1::{
     AgentMessage, AttachRequest, DirectorMessage, HeldAdapter, ServerLeaseRequest,
 };
 
-use super::application;
-use super::copy::CopyMark;
 use super::followed::Followed;
 use super::inspector::Inspector;
 use super::path_reports::PathReporter;
+use crate::application;
+use crate::state::clone_mark::CopyMark;
 
 /// The wait before a director that refused or failed is tried again.
 const RETRY: Duration = Duration::from_millis(500);

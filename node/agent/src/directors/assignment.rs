@@ -1,7 +1,6 @@
 //! Conversion of directors' messages into the types of the agent's decision logic. Every field is checked.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::net::IpAddr;
+use std::collections::BTreeMap;
 
 use twinrail_common::config::VmUser;
 use twinrail_datapath::edge::vm::VmPort;
@@ -13,10 +12,10 @@ use twinrail_proto::domain::{
 use twinrail_proto::grpc::convert::read_lun_rules;
 use twinrail_proto::grpc::internal::v1 as wire;
 
-use super::application::{Assigned, Plans};
-use super::device::Device;
-use super::message_error::{MessageError, address, director, mask};
-use super::vhba::Assigned as AssignedVhba;
+use crate::application::{Assigned, Plans};
+use crate::message::{MessageError, director, mask};
+use crate::vhba::Assigned as AssignedVhba;
+use crate::vnic::device::Device;
 
 /// One message of a director.
 #[derive(Clone, Debug)]
