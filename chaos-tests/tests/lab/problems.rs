@@ -15,7 +15,7 @@ use super::recovery::{WITHIN, monitored};
 fn a_deleted_target_and_a_failed_service_are_outages() -> Result<()> {
     for_sites_in(monitored(1), |lab, cli, array| {
         let site = Site::create(cli, array, "shop")?.format()?;
-        cli.run("profile deploy shop --server s1")?;
+        cli.run_all(["profile update shop --on-failure nothing", "profile deploy shop --server s1"])?;
         // Without supervision, a process that ends sooner counts as a helper.
         let established_at = Instant::now() + Duration::from_secs(30);
         let write = format!("while sleep 0.5; do date > {0}/now; sync {0}/now; done", site.directory(lab, "s1"));

@@ -21,7 +21,7 @@ fn a_service_that_exits_is_not_running_and_a_stop_leaves_no_process() -> Result<
         let site = Site::create(cli, array, "shop")?.format()?;
         std::fs::write(lab.run_dir().join("s2/exit-after-start"), "")?;
         // Without supervision, the process may only have been a helper.
-        cli.run("profile deploy shop --server s2")?;
+        cli.run_all(["profile update shop --on-failure nothing", "profile deploy shop --server s2"])?;
         reports(cli, "REASON_SERVICE_UNMONITORED")?;
         set_up_agent(lab, "s1", CHECKED, |_| ())?;
         std::fs::write(lab.run_dir().join("s1/leave-worker"), "")?;
