@@ -54,7 +54,7 @@ impl Signs {
     /// For a server whose protected profiles all need a [permit](crate::permit). Without an agent, their services have
     /// been killed, so its traffic is no reason to leave them there.
     pub fn with_permits(self) -> Self {
-        if self.goodbye || self.refused.is_some() { Self { traffic: None, ..self } } else { self }
+        if self.goodbye || self.refused > self.heard { Self { traffic: None, ..self } } else { self }
     }
 
     /// Since when the agent's socket may have been open without an answer.

@@ -79,7 +79,7 @@ fn a_single_server_is_lost_after_the_wait_that_its_last_signs_call_for() {
     for (case, faults, expected) in [
         ("power loss", &[s1()][..], "110 lost"),
         ("no agent, and clients call the killed service", &[s1(), Refuses(101..END), Traffic, Permits], "410 lost"),
-        ("a hang with a service", &[s1(), Traffic, Permits], "160 lost"),
+        ("a hang with a service, after a restart", &[s1(), Refuses(50..55), Traffic, Permits], "160 lost"),
         ("a short outage", &[Off(1..=1, 101..110)], ""),
         ("it returns", &[Off(1..=1, 101..120)], "110 lost, 120 -"),
         ("orderly stop", &[s1(), Goodbye], "410 lost"),
