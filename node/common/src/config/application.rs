@@ -120,9 +120,10 @@ mod tests {
     }
 
     #[test]
-    fn a_record_has_only_the_keys_of_release_0_3() {
-        let record = serde_json::to_string(&parsed("unit = 'a'\nuser = 'b'\ncheck.port = 80")).unwrap();
-        assert_eq!(record, r#"{"name":"web","unit":"a","script":null,"timeout_s":120}"#);
+    fn a_record_keeps_what_a_stop_needs() {
+        let config = parsed("unit = 'a'\nuser = 'b'\nkill_after_s = 77\ncheck.port = 80");
+        let read: ApplicationConfig = serde_json::from_str(&serde_json::to_string(&config).unwrap()).unwrap();
+        assert_eq!(read, ApplicationConfig { check: None, ..config });
     }
 
     #[test]

@@ -80,7 +80,9 @@ fn template(reason: Reason) -> Option<&'static str> {
         GuaranteeSuspended => "Lower a guarantee, move a profile, or run `twinrail cluster rebalance`.",
         PoolExhausted => "Before you create more adapters, add a range with `twinrail pool update NAME`.",
         TaskFailed => "Run `twinrail task show NAME` for the possible actions, or `twinrail task dismiss NAME`.",
-        BackupFailed => "Repair the directory, or choose another in the [backup] section of the configuration of NAME.",
+        BackupFailed => {
+            "Fix the cause on NAME, which tries again each minute. [backup] in its configuration sets the paths."
+        }
         WebhookFailed => "Check the receiver, and the [webhook] section in the configuration of NAME.",
         _ => return None,
     })

@@ -8,13 +8,14 @@
 
 use std::collections::BTreeSet;
 use std::fs::{self, DirBuilder, File};
-use std::io;
+use std::io::{self, Read};
 use std::os::unix::fs::DirBuilderExt;
 use std::path::Path;
 use std::time::{Duration, SystemTime};
 
 use tokio::task::spawn_blocking;
 use tokio::time::{sleep, timeout};
+use twinrail_security::passphrase;
 
 use super::backup::write_private;
 use super::ca_file::Passphrase;
@@ -49,7 +50,13 @@ pub(crate) async fn keep_backing_up(core: SharedCore) {
         let mut attempt = spawn_blocking({
             let core = core.clone();
             let directory = directory.clone();
-            move || back_up_if_due(&directory, core.config.backup.keep_days, SystemTime::now(), || files(&core))
+            move || {
+                let settings = &core.config.backup;
+                let passphrase =
+                    Passphrase::read(settings.passphrase_file(&core.config.path)).map_err(io::Error::other)?;
+                let policy = Policy { keep_days: settings.keep_days, encrypts: passphrase.is_given() };
+                back_up_if_due(&directory, policy, SystemTime::now(), || files(&core, &passphrase))
+            }
         });
         let result = loop {
             match timeout(TIMEOUT, &mut attempt).await {
@@ -68,9 +75,14 @@ pub(crate) async fn keep_backing_up(core: SharedCore) {
 /// The name and the contents of each file of a backup.
 type Files = Vec<(&'static str, Vec<u8>)>;
 
-fn files(core: &Core) -> io::Result<Files> {
+#[derive(Clone, Copy)]
+struct Policy {
+    keep_days: usize,
+    encrypts: bool,
+}
+
+fn files(core: &Core, passphrase: &Passphrase) -> io::Result<Files> {
     let config = &core.config;
-    let passphrase = Passphrase::read(config.backup.passphrase_file(&config.path)).map_err(io::Error::other)?;
     let mut files = vec![(STATE_FILE, passphrase.encrypt(core.state.backup().map_err(io::Error::other)?))];
     if let Some(keys) = &core.security.keys {
         files.push(("twinrail.backup.ca", passphrase.encrypt(keys.authorities().backup())));
@@ -83,15 +95,24 @@ fn files(core: &Core) -> io::Result<Files> {
 
 fn back_up_if_due(
     directory: &Path,
-    keep_days: usize,
+    Policy { keep_days, encrypts }: Policy,
     now: SystemTime,
     files: impl FnOnce() -> io::Result<Files>,
 ) -> io::Result<()> {
     DirBuilder::new().recursive(true).mode(0o700).create(directory)?;
     let mut present = list(directory)?;
     let new = name_at(now);
-    if present.range(name_at(now - INTERVAL)..=new.clone()).next().is_some() {
-        return Ok(());
+    if let Some(last) = present.range(..=new.clone()).next_back() {
+        let was_encrypted = is_encrypted(&directory.join(last).join(STATE_FILE))?;
+        // A job may copy the directory to a place that must not get the CA's key.
+        if was_encrypted && !encrypts {
+            return Err(io::Error::other(
+                "the last backup is encrypted, but the passphrase file is gone; restore it, or move the backups away",
+            ));
+        }
+        if was_encrypted == encrypts && *last >= name_at(now - INTERVAL) {
+            return Ok(());
+        }
     }
     let unfinished = directory.join(UNFINISHED);
     _ = fs::remove_dir_all(&unfinished);
@@ -108,6 +129,12 @@ fn back_up_if_due(
         fs::remove_dir_all(directory.join(name))?;
     }
     Ok(())
+}
+
+fn is_encrypted(file: &Path) -> io::Result<bool> {
+    let mut start = Vec::new();
+    File::open(file)?.take(64).read_to_end(&mut start)?;
+    Ok(passphrase::is_encrypted(&start))
 }
 
 /// The names sort by time.
@@ -152,9 +179,25 @@ mod tests {
 
     const MINUTE: Duration = Duration::from_secs(60);
 
-    fn check(directory: &Path, minute: u32) {
+    fn try_at(directory: &Path, minute: u32, encrypts: bool) -> io::Result<()> {
         let now = humantime::parse_rfc3339("2027-01-01T00:00:00Z").unwrap() + minute * MINUTE;
-        back_up_if_due(directory, 3, now, || Ok(vec![(STATE_FILE, b"state".to_vec())])).unwrap();
+        let state = if encrypts { "age-encryption.org/v1" } else { "state" };
+        back_up_if_due(directory, Policy { keep_days: 3, encrypts }, now, || Ok(vec![(STATE_FILE, state.into())]))
+    }
+
+    fn check(directory: &Path, minute: u32) {
+        try_at(directory, minute, false).unwrap();
+    }
+
+    #[test]
+    fn a_new_passphrase_is_used_at_once_and_a_lost_one_is_a_failure() {
+        let directory = tempfile::tempdir().unwrap();
+        let after = |(minute, encrypts)| {
+            let is_ok = try_at(directory.path(), minute, encrypts).is_ok();
+            (is_ok, list(directory.path()).unwrap().len())
+        };
+        let steps = [(0, false), (1, true), (2, true), (3, false), (90, false), (91, true)];
+        assert_eq!(steps.map(after), [(true, 1), (true, 2), (true, 2), (false, 2), (false, 2), (true, 3)]);
     }
 
     #[test]
@@ -184,8 +227,12 @@ mod tests {
     fn a_failure_leaves_no_backup_and_deletes_none() {
         let directory = tempfile::tempdir().unwrap();
         check(directory.path(), 0);
-        let failed =
-            back_up_if_due(directory.path(), 1, SystemTime::now() + INTERVAL, || Err(io::Error::other("full")));
+        let failed = back_up_if_due(
+            directory.path(),
+            Policy { keep_days: 1, encrypts: false },
+            SystemTime::now() + INTERVAL,
+            || Err(io::Error::other("full")),
+        );
         assert!(failed.is_err());
         assert_eq!(list(directory.path()).unwrap().len(), 1);
     }
