@@ -147,7 +147,9 @@ impl Command {
             Self::Director(DirectorArguments { command: Some(verb), .. }) => {
                 matches!(verb, DirectorVerb::Init(_) | DirectorVerb::Join(_) | DirectorVerb::CreateCa { .. })
             }
-            Self::Server(ServerArguments { command: Some(verb), .. }) => !matches!(verb, ServerVerb::Client(_)),
+            Self::Server(ServerArguments { command: Some(verb), .. }) => {
+                !matches!(verb, ServerVerb::Client(_) | ServerVerb::Wait(_))
+            }
             Self::Client(cli::Client::Cluster(Backup { .. } | Recover { .. } | Restore { .. })) => true,
             _ => is_daemon,
         };
@@ -186,6 +188,7 @@ mod tests {
             ("server leave --endpoint https://d2", true),
             ("server status --endpoint https://d2", true),
             ("cluster backup backup --config d1.toml --dry-run", false),
+            ("server wait --endpoint https://d2", false),
             ("server list --endpoint https://d2", false),
         ] {
             let words = std::iter::once("twinrail").chain(line.split(' '));

@@ -76,6 +76,10 @@ pub fn run(version: &'static str) -> ExitCode {
             ask_agent(server_status::show_status(&options))
         }
         Command::Server(ServerArguments { command: Some(ServerVerb::Wait(wait)), .. }) => {
+            // Scripts give all their commands the same options, and waiting changes nothing.
+            if options.names_endpoint() {
+                eprintln!("note: this command waits for the agent on this machine, whatever --endpoint says");
+            }
             ask_agent(server_status::wait_until_ready(&options, wait))
         }
         Command::Server(ServerArguments { command: Some(ServerVerb::HoldDisks), .. }) => {
