@@ -100,7 +100,9 @@ mod properties {
                     3 => stream[1] = elsewhere[1].clone(),
                     _ => stream.swap(1, 2),
                 }
-                prop_assert_eq!(taken(finish(&director, &opening).1, &stream.concat()), 1);
+                // The bytes that follow a cut may happen to equal the encrypted ones that are missing.
+                let is_whole = stream[1..].concat().starts_with(&sent[1]);
+                prop_assert_eq!(taken(finish(&director, &opening).1, &stream.concat()), 1 + usize::from(is_whole));
             }
         }
     }
