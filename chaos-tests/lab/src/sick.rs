@@ -33,7 +33,7 @@ impl SickMachine {
         self.write(1, INPUT_OUTPUT_ERROR)
     }
 
-    /// Each `fsync` takes at least this long, unless the disk is mended first.
+    /// Each `fsync` takes at least this long, unless the disk is repaired first.
     pub fn slow_disk(&self, delay: Duration) -> Result<()> {
         self.write(2, delay.as_millis().try_into()?)
     }
