@@ -133,11 +133,11 @@ impl<'a> Fleet<'a> {
     }
 
     pub(super) fn movable_on(&self, server: &Name) -> Group<'a> {
-        self.protected_on(server).into_iter().filter(|profile| !profile.application.recovery.maintenance).collect()
+        self.protected_on(server).into_iter().filter(|profile| !profile.application.settings.maintenance).collect()
     }
 
     pub(super) fn in_maintenance_on(&self, server: &Name) -> impl Iterator<Item = (&'a Profile, MoveProblem)> {
-        let profiles = self.protected_on(server).into_iter().filter(|profile| profile.application.recovery.maintenance);
+        let profiles = self.protected_on(server).into_iter().filter(|profile| profile.application.settings.maintenance);
         profiles.map(|profile| {
             let name = &profile.name;
             let text = format!("it is in maintenance; end that with `twinrail profile update {name} --no-maintenance`");

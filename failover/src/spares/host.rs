@@ -166,8 +166,8 @@ impl<'a> Host<'a> {
         if let Some(name) = profile.devices().find(|name| offer.own_devices.contains(name)) {
             return Err(Misfit::DeviceName(name));
         }
-        let recovery = &profile.application.recovery;
-        if let Some(other) = self.others(profile).find(|other| recovery.is_apart_from(&other.application.recovery)) {
+        let settings = &profile.application.settings;
+        if let Some(other) = self.others(profile).find(|other| settings.is_apart_from(&other.application.settings)) {
             return Err(Misfit::Apart(&other.name));
         }
         if self.leniency == Leniency::Strict { self.check_bandwidth(profile) } else { Ok(()) }
@@ -296,7 +296,7 @@ pub(super) fn server_of(profile: &Profile) -> Option<&Name> {
 }
 
 pub(super) fn memory_of(profile: &Profile) -> u64 {
-    profile.application.recovery.memory.bytes()
+    profile.application.settings.memory.bytes()
 }
 
 /// A renamed profile occupies its old and its new name.

@@ -120,7 +120,7 @@ impl<'a> Reserve<'a> {
 }
 
 pub(super) fn priority_of(profile: &Profile) -> Priority {
-    profile.application.recovery.priority
+    profile.application.settings.priority
 }
 
 /// The profile with the lowest value chooses first.

@@ -40,7 +40,7 @@ mod tests {
         let rails = RailAddresses { a: [10, 1, 0, 1].into(), b: [10, 2, 0, 1].into() };
         let mut application =
             Application { service: Some(name("db")), on_server_loss: OnServerLoss::Spare, ..Application::default() };
-        application.recovery.quorum_grace = Some("1h".parse().unwrap());
+        application.settings.quorum_grace = Some("1h".parse().unwrap());
         apply(&mut state, Operation::Finalize { level: Vocabulary::NEWEST.0, luns: Vec::new(), quorum_grace: None });
         apply(&mut state, Operation::AttachServer { name: name("s1"), machine_id: "1".to_owned(), rails, key: None });
         apply(

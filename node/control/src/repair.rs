@@ -75,7 +75,7 @@ impl Recoveries {
 /// Whether an application in this condition should leave its server.
 pub fn wants_spare(profile: &Profile, condition: Condition) -> bool {
     let Some(binding) = &profile.binding else { return false };
-    let settings = &profile.application.recovery;
+    let settings = &profile.application.settings;
     let is_moving = match Stage::of(profile) {
         Some(Stage::Pending(release)) => release.to.is_none(),
         Some(_) => true,

@@ -220,7 +220,7 @@ fn note_dependencies(profiles: &mut [ProfileForecast<'_>]) {
     let is_down = |forecast: &&ProfileForecast<'_>| matches!(forecast.fate, Fate::Stops | Fate::Waits(_));
     let down: BTreeSet<Name> = profiles.iter().filter(is_down).map(|forecast| forecast.profile.name.clone()).collect();
     for forecast in profiles.iter_mut().filter(|forecast| forecast.problem.is_none()) {
-        if let Some(needed) = forecast.profile.application.recovery.after.intersection(&down).next() {
+        if let Some(needed) = forecast.profile.application.settings.after.intersection(&down).next() {
             let consequence = if forecast.fate == Fate::Continues { "may fail" } else { "does not start" };
             let text = format!("its service {consequence} while profile {needed} is down");
             forecast.problem = Some(problem("REASON_WAITING_FOR_PROFILE", text));

@@ -3,9 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
+use derive_more::Display;
 use serde::{Deserialize, Serialize};
 
-use super::{ClusterGrace, FileSystemType, LunNumber, MountOption, Name, PhaseTime, QuorumGrace, Recovery, UnixMillis};
+use super::settings::Setting;
+use super::{ClusterGrace, FileSystemType, LunNumber, MountOption, Name, PhaseTime, QuorumGrace, Settings, UnixMillis};
 
 /// Labels of a server, or those that a profile requires of a spare.
 pub type Labels = BTreeMap<String, String>;
@@ -22,8 +24,8 @@ pub struct Application {
     /// The adapters belong to a virtual machine.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub vm: bool,
-    #[serde(skip_serializing_if = "Recovery::is_empty")]
-    pub recovery: Recovery,
+    #[serde(rename = "recovery", skip_serializing_if = "Settings::is_empty")]
+    pub settings: Settings,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -43,11 +45,13 @@ pub struct Mount {
     pub format: Option<FileSystemType>,
 }
 
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, Display, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum OnServerLoss {
     #[default]
+    #[display("stay")]
     Stay,
+    #[display("spare")]
     Spare,
 }
 
@@ -64,35 +68,35 @@ impl Application {
     /// The grace that applies, given the cluster's.
     pub fn quorum_grace(&self, cluster: ClusterGrace) -> QuorumGrace {
         let inherits = self.on_server_loss == OnServerLoss::Stay || cluster.includes_protected;
-        self.recovery.quorum_grace.unwrap_or(if inherits { cluster.grace } else { QuorumGrace::NONE })
+        self.settings.quorum_grace.unwrap_or(if inherits { cluster.grace } else { QuorumGrace::NONE })
     }
 
     /// These settings, overridden by all that `other` sets.
     pub fn with(mut self, other: &Self) -> Self {
-        let Self { mounts, service, on_server_loss, spare_labels, vm, recovery } = other.clone();
-        self.mounts.extend(mounts);
-        self.spare_labels.extend(spare_labels);
-        self.service = service.or(self.service);
-        self.vm |= vm;
-        self.recovery = self.recovery.with(recovery);
-        if on_server_loss != OnServerLoss::default() {
-            self.on_server_loss = on_server_loss;
+        self.mounts.extend(other.mounts.clone());
+        self.spare_labels.extend(other.spare_labels.clone());
+        Self {
+            mounts: self.mounts,
+            service: self.service.with(&other.service),
+            on_server_loss: self.on_server_loss.with(&other.on_server_loss),
+            spare_labels: self.spare_labels,
+            vm: self.vm.with(&other.vm),
+            settings: self.settings.with(&other.settings),
         }
-        self
     }
 
     /// These settings, without those that `other` sets.
     pub fn without(mut self, other: &Self) -> Self {
-        let Self { mounts, service, on_server_loss, spare_labels, vm, recovery } = other;
-        self.mounts.retain(|name, _| !mounts.contains_key(name));
-        self.spare_labels.retain(|key, _| !spare_labels.contains_key(key));
-        self.service.take_if(|_| service.is_some());
-        self.vm &= !vm;
-        self.recovery = self.recovery.without(recovery);
-        if *on_server_loss != OnServerLoss::default() {
-            self.on_server_loss = OnServerLoss::default();
+        self.mounts.retain(|name, _| !other.mounts.contains_key(name));
+        self.spare_labels.retain(|key, _| !other.spare_labels.contains_key(key));
+        Self {
+            mounts: self.mounts,
+            service: self.service.without(&other.service),
+            on_server_loss: self.on_server_loss.without(&other.on_server_loss),
+            spare_labels: self.spare_labels,
+            vm: self.vm.without(&other.vm),
+            settings: self.settings.without(&other.settings),
         }
-        self
     }
 }
 

@@ -24,10 +24,11 @@ mod network;
 mod number;
 mod problem;
 mod quality;
-mod recovery;
 mod resource;
 mod restrictions;
 mod san;
+mod service;
+mod settings;
 mod task;
 mod timing;
 mod upgrade;
@@ -60,15 +61,17 @@ pub use network::{Mtu, NetworkError, VlanId, VlanMode};
 pub use number::{AdapterId, DirectorId, Epoch, Revision};
 pub use problem::{Acknowledgement, ClusterProblem, ProblemKey, Severity};
 pub use quality::{Grade, PacketCounts, PathGrades, PathQuality, PathReading, SequenceGaps};
-pub use recovery::{
-    DEFAULT_RESTARTS, MAX_DEPENDENCIES, MAX_RECOVERY_MOVES, MAX_RESTARTS, OnFailure, Priority, Recovery, ServiceState,
-};
 pub use resource::{Lan, Pool, PoolRanges, QosPolicy, Resource, ResourceKey, ResourceKind, Template, TemplateMode};
 pub use restrictions::{LanLimits, MAX_RESTRICTION_ENTRIES, Restrictions, VlanSet, VlanSetError};
 pub use san::{
     ChapSecret, FcHba, FcPort, IscsiLogin, IscsiPort, LoginPolicy, LunChoice, LunNumber, MAX_LUNS, MAX_MASKED_WWPNS,
     MAX_PORTALS, MAX_SAN_DISKS, San, SanDigests, SanDisk, SanError, SanFence, SanFiles, SanKind, SanMasks, SanPort,
     SanProblem, SanSpec, join_portals, port_with_addresses, portal_with_addresses, read_portal,
+};
+pub use service::{MAX_RECOVERY_MOVES, ServiceState};
+pub use settings::{
+    DEFAULT_RESTARTS, MAX_DEPENDENCIES, MAX_RESTARTS, OnFailure, Priority, ProfileNames, RestartLimit, Settings,
+    StatedSettings,
 };
 pub use task::{Goal, Task, TaskEnd, TaskResult};
 pub use timing::Timing;

@@ -67,10 +67,11 @@ impl QosPolicy {
     }
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum TemplateMode {
     /// Copied once, when a profile is made.
+    #[default]
     Initial,
     /// Changes reach the profiles made from it.
     Updating,
@@ -92,7 +93,7 @@ pub struct Template {
 impl Template {
     /// Whether its new profiles take `on_failure` from it. An updating one without restarts leaves that to each profile.
     pub fn sets_on_failure(&self) -> bool {
-        self.mode == TemplateMode::Initial || self.application.recovery.restart_limit().is_some()
+        self.mode == TemplateMode::Initial || self.application.settings.restart_limit().is_some()
     }
 }
 

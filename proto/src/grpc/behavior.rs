@@ -42,4 +42,25 @@ mod tests {
             assert_eq!(options.java_package(), "twinrail.v1", "{}", file.name());
         }
     }
+
+    /// The conversions of profiles and templates do not name every field, so the compiler cannot find a forgotten one.
+    #[test]
+    fn every_writable_field_of_profiles_and_templates_is_converted() {
+        macro_rules! api_fields {
+        (() $($(#[$attribute:meta])* $name:ident: $type:ty => $api:ident,)*) => { [$(stringify!($api)),*] };
+    }
+        let settings = crate::settings_table!(api_fields!());
+        let shared =
+            ["name", "description", "vnics", "vhbas", "mounts", "service", "on_server_loss", "spare_labels", "vm"];
+        for (message, own) in [("twinrail.v1.Profile", "template"), ("twinrail.v1.Template", "mode")] {
+            let descriptor = POOL.get_message_by_name(message).unwrap();
+            let writable: std::collections::BTreeSet<String> = descriptor
+                .fields()
+                .filter(|field| !behaviors(field).contains(&FieldBehavior::OutputOnly))
+                .map(|field| field.name().to_owned())
+                .collect();
+            let converted = settings.iter().chain(&shared).chain([&own]).map(ToString::to_string).collect();
+            assert_eq!(writable, converted, "{message}");
+        }
+    }
 }

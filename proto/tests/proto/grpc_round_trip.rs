@@ -203,7 +203,7 @@ fn vhba_template() -> impl Strategy<Value = VhbaTemplate> {
     })
 }
 
-fn recovery() -> impl Strategy<Value = Recovery> {
+fn settings() -> impl Strategy<Value = Settings> {
     let on_failure = prop::sample::select(vec![OnFailure::Nothing, OnFailure::Restart, OnFailure::Move]);
     let grace = prop::option::of((0u32..=1_000_000).prop_map(|seconds| seconds.try_into().unwrap()));
     let after = prop::collection::btree_set(name(), 0..3);
@@ -216,12 +216,12 @@ fn recovery() -> impl Strategy<Value = Recovery> {
             (on_failure, max_restarts, apart, [spare_old_server, maintenance], quorum_grace, after),
             memory,
             priority,
-        )| Recovery {
+        )| Settings {
             memory,
             priority,
             quorum_grace,
             on_failure,
-            max_restarts,
+            max_restarts: twinrail_proto::domain::RestartLimit(max_restarts),
             apart,
             spare_old_server,
             maintenance,
@@ -247,10 +247,10 @@ fn application() -> impl Strategy<Value = Application> {
         on_loss,
         labels(),
         any::<bool>(),
-        recovery(),
+        settings(),
     )
-        .prop_map(|(mounts, service, on_server_loss, spare_labels, vm, recovery)| Application {
-            recovery,
+        .prop_map(|(mounts, service, on_server_loss, spare_labels, vm, settings)| Application {
+            settings,
             mounts,
             service,
             on_server_loss,

@@ -223,11 +223,11 @@ fn a_deployed_virtual_machine_keeps_the_names_of_its_devices() {
 fn recovery_settings_follow_an_updating_template() {
     let mut cluster = site();
     cluster.run("template site updating service=web restart\nprofile b template=site apart=shops");
-    assert_eq!(profile(&cluster, "b").application.recovery.restart_limit(), Some(3));
+    assert_eq!(profile(&cluster, "b").application.settings.restart_limit(), Some(3));
     refused(&mut cluster, "update-profile b service=web", "on_failure");
     cluster.run("update-template site updating service=web");
-    let recovery = profile(&cluster, "b").application.recovery.clone();
-    assert_eq!((recovery.restart_limit(), recovery.apart), (None, "shops".parse().ok()));
+    let settings = profile(&cluster, "b").application.settings.clone();
+    assert_eq!((settings.restart_limit(), settings.apart), (None, "shops".parse().ok()));
 }
 
 #[test]
@@ -278,6 +278,6 @@ fn dependencies_exist_follow_a_rename_and_form_no_cycle() {
     refused(&mut cluster, "delete profiles/db", "profiles/cache");
     cluster.run("rename profiles/cache store\nprofile later template=site");
     let after =
-        |name| Vec::from_iter(profile(&cluster, name).application.recovery.after.iter().map(ToString::to_string));
+        |name| Vec::from_iter(profile(&cluster, name).application.settings.after.iter().map(ToString::to_string));
     assert_eq!([after("web").join(" "), after("later").join(" ")], ["a store", "store"]);
 }

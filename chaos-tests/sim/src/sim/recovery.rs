@@ -86,7 +86,7 @@ fn victim(world: &World) -> Option<(Name, Name)> {
     let mut servers = state.servers().values().map(|server| &server.value);
     let spare = servers.rfind(|server| server.spare && state.profiles_on(&server.name).next().is_none())?;
     let may_move = |profile: &&Profile| {
-        profile.application.recovery.on_failure == OnFailure::Move
+        profile.application.settings.on_failure == OnFailure::Move
             && profile.service_state.failed_on.is_empty()
             && profile.binding.is_some()
             && world.servers.iter().any(|server| server.runs_service(&profile.name))

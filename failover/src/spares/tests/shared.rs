@@ -132,8 +132,8 @@ proptest! {
             let together: Vec<&Profile> = residents.chain(arrivals).collect();
             let declared: u64 = together.iter().copied().map(memory_of).sum();
             prop_assert!(memory_of(profile) == 0 || Some(declared) <= cluster.agents[target].memory);
-            let settings = &profile.application.recovery;
-            prop_assert!(together.iter().filter(|other| settings.is_apart_from(&other.application.recovery)).count() <= 1);
+            let settings = &profile.application.settings;
+            prop_assert!(together.iter().filter(|other| settings.is_apart_from(&other.application.settings)).count() <= 1);
         }
     }
 }

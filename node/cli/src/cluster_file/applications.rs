@@ -1,19 +1,17 @@
-//! Plans a profile's description, mounts, service, recovery and spare settings.
+//! Plans a profile's description, mounts, service and other settings.
 //!
 //! * The profile of an updating template has the template's settings plus those of its entry.
 //! * An entry that names a copied template and lists no adapters inherits, and later keeps, the settings that it omits.
 //! * Every other entry is complete, except that mounts which it omits are kept.
 
-use twinrail_proto::domain::{Application, Name, Recovery, ResourceKind};
-use twinrail_proto::grpc::convert::{resource_name, write_application};
+use twinrail_proto::domain::{Application, Name, ResourceKind, StatedSettings};
+use twinrail_proto::grpc::convert::{HasApplication, resource_name, write_application};
 use twinrail_proto::grpc::v1;
 
 use super::calls::Call;
 use super::context::{Context, Edits};
 use super::entries::{Profile, Template};
 use super::step::differences;
-use super::values::RestartLimit;
-use crate::commands::HasApplication;
 
 /// Runs after the edits of adapters, because a mount needs its vHBA.
 pub fn plan(context: &Context<'_>, edits: &mut Edits) {
@@ -55,18 +53,9 @@ fn after(context: &Context<'_>, before: Application) -> Application {
     let wanted = context.wanted;
     let after = base.with(&wanted.application());
     // A default that the entry states, such as `maintenance = false`, overrides an inherited value.
-    let recovery = Recovery {
-        on_failure: wanted.on_failure.unwrap_or(after.recovery.on_failure),
-        max_restarts: wanted.max_restarts.map_or(after.recovery.max_restarts, RestartLimit::get),
-        apart: after.recovery.apart,
-        spare_old_server: wanted.spare_old_server.unwrap_or(after.recovery.spare_old_server),
-        maintenance: wanted.maintenance.unwrap_or(after.recovery.maintenance),
-        quorum_grace: after.recovery.quorum_grace,
-        after: after.recovery.after,
-        memory: wanted.memory.unwrap_or(after.recovery.memory),
-        priority: wanted.priority.unwrap_or(after.recovery.priority),
-    };
-    Application { on_server_loss: wanted.on_server_loss.unwrap_or(after.on_server_loss), recovery, ..after }
+    // A list, even an empty one, only adds to the inherited list.
+    let settings = StatedSettings { after: None, ..wanted.stated() }.over(after.settings);
+    Application { on_server_loss: wanted.on_server_loss.unwrap_or(after.on_server_loss), settings, ..after }
 }
 
 fn conflicts(template: &Application, profile: &Application) -> Vec<String> {

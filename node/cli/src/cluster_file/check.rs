@@ -87,7 +87,9 @@ fn references(file: &ClusterFile) -> Vec<Reference<'_>> {
             all.push((format!("deployment {name}"), ResourceKind::Profile, name));
         }
         all.extend(profile.template.iter().map(|it| (format!("{place}: template"), ResourceKind::Template, it)));
-        all.extend(profile.after.iter().map(|other| (format!("{place}: after"), ResourceKind::Profile, other)));
+        all.extend(
+            profile.after.iter().flatten().map(|other| (format!("{place}: after"), ResourceKind::Profile, other)),
+        );
         all.extend(profile.vnic.iter().flatten().flat_map(|(name, vnic)| of_adapter(&place, name, vnic)));
         all.extend(profile.vnic.iter().flat_map(|it| of_vnics(&place, it)));
         all.extend(profile.vhba.iter().flatten().flat_map(|(name, vhba)| of_adapter(&place, name, vhba)));

@@ -42,7 +42,7 @@ pub fn order(steps: Vec<Step>, file: &ClusterFile, described: &ClusterFile) -> V
     }
     // A template that exists may pass the setting on to its profiles at once.
     for (name, template) in file.template.iter().filter(|(name, _)| described.template.contains_key(*name)) {
-        template.after.iter().for_each(|dependency| add(format!("template {name}"), dependency));
+        template.after.iter().flatten().for_each(|dependency| add(format!("template {name}"), dependency));
     }
     let mut stack: Vec<String> = steps.iter().rev().map(|step| step.resource.clone()).collect();
     let mut unordered: BTreeMap<String, Step> = steps.into_iter().map(|step| (step.resource.clone(), step)).collect();
@@ -63,7 +63,7 @@ fn needs<'a>(profile: &Name, file: &'a ClusterFile, described: &'a ClusterFile) 
     let template = template.and_then(|name| file.template.get(name).or(described.template.get(name)));
     let is_inherited = !described.profile.contains_key(profile) && entry.vnic.is_none() && entry.vhba.is_none();
     let template = template.filter(|template| is_inherited || template.mode == TemplateMode::Updating);
-    entry.after.iter().chain(template.into_iter().flat_map(|template| &template.after))
+    entry.after.iter().chain(template.into_iter().flat_map(|template| &template.after)).flatten()
 }
 
 fn template_of<'a>(profile: &Name, file: &'a ClusterFile, described: &'a ClusterFile) -> Option<&'a Name> {

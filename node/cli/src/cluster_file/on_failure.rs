@@ -12,7 +12,7 @@ pub fn complete(file: &ClusterFile, described: &ClusterFile) -> ClusterFile {
         if template.mode == TemplateMode::Initial && template.on_failure.is_none() {
             template.on_failure = Some(default(described.template.get(name).map(|before| before.on_failure)));
         }
-        template.on_failure.take_if(|action| *action == OnFailure::Nothing);
+        *template = template.clone().without_stated_defaults();
     }
     for (name, profile) in &mut file.profile {
         let before = described.profile.get(name);

@@ -5,7 +5,7 @@ use std::str::FromStr;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use twinrail_proto::domain::{LunNumber, MAX_RESTARTS, Name, QuorumGrace, QuorumGraceError, Wwn};
+use twinrail_proto::domain::{LunNumber, Name, QuorumGrace, QuorumGraceError, RestartLimit, Wwn};
 use twinrail_proto::grpc::convert::DEFAULT_QUARANTINE_SECONDS;
 
 use crate::bandwidth::Speed;
@@ -146,23 +146,14 @@ impl From<Grace> for String {
 }
 
 /// The value of `max_restarts`. 0 means the default.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(try_from = "u32")]
-pub struct RestartLimit(pub u32);
+pub struct Restarts(pub RestartLimit);
 
-impl RestartLimit {
-    pub fn get(self) -> Option<u32> {
-        (self.0 > 0).then_some(self.0)
-    }
-}
-
-impl TryFrom<u32> for RestartLimit {
+impl TryFrom<u32> for Restarts {
     type Error = String;
     fn try_from(limit: u32) -> Result<Self, String> {
-        match limit {
-            0..=MAX_RESTARTS => Ok(Self(limit)),
-            _ => Err(format!("{limit} is out of range; use 1 to {MAX_RESTARTS}, or 0 for the default")),
-        }
+        limit.try_into().map(Self)
     }
 }
 

@@ -6,44 +6,14 @@ use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, ValueEnum};
 use comfy_table::Table;
 use twinrail_proto::domain::MountOption;
-use twinrail_proto::grpc::convert::ApplicationFields;
+use twinrail_proto::grpc::convert::{ApplicationFields, HasApplication};
 use twinrail_proto::grpc::v1;
 
-use super::recovery::{self, RecoveryOptions};
+use super::settings::{self, SettingOptions};
 use crate::failure::Failure;
 use crate::output::table;
 use crate::spec::{Words, edit_map, label};
 use crate::text::{NOTHING, labels, or_none, or_nothing, word};
-
-/// A message with the fields of [`ApplicationFields`].
-pub trait HasApplication {
-    fn application_fields(&self) -> ApplicationFields;
-    fn with_application(self, fields: ApplicationFields) -> Self;
-}
-
-macro_rules! has_application {
-    ($Message:ident) => {
-        has_application!($Message:
-            mounts, service, on_server_loss, spare_labels, vm,
-            on_failure, max_restarts, apart, spare_old_server, maintenance, quorum_grace, after, memory_bytes, priority
-        );
-    };
-    ($Message:ident: $($field:ident),*) => {
-        impl HasApplication for v1::$Message {
-            fn application_fields(&self) -> ApplicationFields {
-                let Self { $($field,)* .. } = self.clone();
-                ApplicationFields { $($field),* }
-            }
-
-            fn with_application(self, fields: ApplicationFields) -> Self {
-                Self { $($field: fields.$field,)* ..self }
-            }
-        }
-    };
-}
-
-has_application!(Profile);
-has_application!(Template);
 
 #[derive(Args, Clone, Debug)]
 pub struct ApplicationOptions {
@@ -80,7 +50,7 @@ pub struct ApplicationOptions {
     #[arg(long, conflicts_with = "vm")]
     no_vm: bool,
     #[command(flatten)]
-    recovery: RecoveryOptions,
+    settings: SettingOptions,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, ValueEnum)]
@@ -106,7 +76,7 @@ impl ApplicationOptions {
             Some(OnServerLoss::Spare) => v1::OnServerLoss::Spare.into(),
             None => fields.on_server_loss,
         };
-        self.recovery.apply_to(&mut fields);
+        fields.set(&self.settings.stated());
         Ok(message.with_application(fields))
     }
 
@@ -114,7 +84,7 @@ impl ApplicationOptions {
     pub fn removes_settings(&self) -> bool {
         self.no_service
             || self.no_vm
-            || self.recovery.removes_settings()
+            || self.settings.stated().removes_any()
             || self.on_server_loss == Some(OnServerLoss::Stay)
             || !(self.remove_mount.is_empty() && self.remove_spare_label.is_empty())
     }
@@ -152,7 +122,7 @@ pub fn setting_facts(message: &impl HasApplication) -> Vec<(&'static str, String
         facts.push(("on server loss", if to_spare { "spare" } else { "stay" }.to_owned()));
     }
     facts.extend((!spare_labels.is_empty()).then(|| ("spare labels", labels(&spare_labels))));
-    facts.extend(recovery::setting_facts(&message.application_fields()));
+    facts.extend(settings::setting_facts(&message.application_fields()));
     facts.extend(vm.then(|| ("used by", "a virtual machine".to_owned())));
     facts
 }

@@ -16,7 +16,7 @@ use super::profile_service::ServiceControl;
 use super::settle::{Change, Goal, binding, get, mark_done, pending_text, settle};
 use super::vhba::vhba_row;
 use super::vnic::vnic_row;
-use super::{libvirt, live_move, recovery, server, stamp_facts, task};
+use super::{libvirt, live_move, server, settings, stamp_facts, task};
 use crate::Precondition;
 use crate::failure::Failure;
 use crate::output::{Readable, table};
@@ -331,7 +331,7 @@ impl Readable for v1::Profile {
         if self.stopped {
             facts.push(("stopped", format!("until you run `twinrail profile start {}`", short(&self.name))));
         }
-        facts.extend(self.application.iter().flat_map(recovery::status_facts));
+        facts.extend(self.application.iter().flat_map(settings::status_facts));
         if let Some(record) = &self.last_move {
             facts.push(("last move", format!("{}, began {}", summary(record), time(record.begin_time.as_ref()))));
             facts.extend(record.failure.as_ref().map(|failure| ("move cause", failure.text.clone())));

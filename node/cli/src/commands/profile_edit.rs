@@ -3,14 +3,13 @@
 use clap::Args;
 use tonic::Code;
 use twinrail_proto::domain::ResourceKind;
-use twinrail_proto::grpc::convert::{vhba_like, vnic_like};
+use twinrail_proto::grpc::convert::{HasApplication, Path, Problems, read_application, vhba_like, vnic_like};
 use twinrail_proto::grpc::update::changes;
 use twinrail_proto::grpc::v1;
 
 use super::adapter::ATTEMPTS;
-use super::application::{ApplicationOptions, HasApplication};
+use super::application::ApplicationOptions;
 use super::description::DescriptionOption;
-use super::recovery;
 use super::settle::{Change, follow, get};
 use super::verbs::present;
 use super::vhba::VhbaWords;
@@ -100,12 +99,7 @@ fn without_inherited(
     }
     let mut profile = options.apply_to(inherited)?;
     if template.mode() == v1::TemplateMode::Updating {
-        let is_complete = template.mounts.keys().all(|it| profile.mounts.contains_key(it))
-            && template.spare_labels.keys().all(|it| profile.spare_labels.contains_key(it))
-            && recovery::has_all_settings(&profile, &template)
-            && (profile.vm || !template.vm)
-            && (template.service.is_empty() || !profile.service.is_empty())
-            && [v1::OnServerLoss::Stay, profile.on_server_loss()].contains(&template.on_server_loss());
+        let is_complete = has_all_settings(&profile, &template);
         let name = short(&template.name);
         let problem = format!("cannot omit a setting of the updating template '{name}'; change the template instead");
         return if is_complete { Ok((profile, false)) } else { Err(Failure::Stopped(problem)) };
@@ -117,6 +111,14 @@ fn without_inherited(
     profile.vnics = by_name("--vnic with --template", vnics.chain(profile.vnics))?;
     profile.vhbas = by_name("--vhba with --template", vhbas.chain(profile.vhbas))?;
     Ok((profile, true))
+}
+
+/// Whether the profile has a value for each setting of the template. The director refuses an invalid profile anyway.
+pub(super) fn has_all_settings(profile: &v1::Profile, template: &v1::Template) -> bool {
+    let mut problems = Problems::default();
+    let own = read_application(profile, &Path::Root("profile"), &mut problems);
+    let inherited = read_application(template, &Path::Root("template"), &mut problems);
+    inherited.zip(own).is_none_or(|(inherited, own)| inherited.without(&own).is_empty())
 }
 
 impl ProfileChange {

@@ -1,7 +1,7 @@
 //! The profile `db` on s1, and the spares s2 to s6.
 
 use twinrail_failover::spares::{Defined, Offer};
-use twinrail_proto::domain::{Application, PendingRelease, RailAddresses, Recovery, Revision, Server};
+use twinrail_proto::domain::{Application, PendingRelease, RailAddresses, Revision, Server, Settings};
 use twinrail_raft_store::state::{Command, ProfileSpec};
 
 use super::*;
@@ -20,12 +20,12 @@ fn failure() -> Option<MoveProblem> {
     Some(MoveProblem { reason: "REASON_SERVICE_FAILED".to_owned(), text: "it exited".to_owned() })
 }
 
-fn moving() -> Recovery {
-    Recovery { on_failure: OnFailure::Move, ..Recovery::default() }
+fn moving() -> Settings {
+    Settings { on_failure: OnFailure::Move, ..Settings::default() }
 }
 
 impl Bench {
-    fn new(recovery: Recovery) -> Self {
+    fn new(settings: Settings) -> Self {
         let mut bench = Self { state: founded(1), agents: Agents::new() };
         bench.apply(Operation::Finalize {
             level: twinrail_raft_store::state::Vocabulary::NEWEST.0,
@@ -46,7 +46,7 @@ impl Bench {
             let applications = [(name("db"), Defined::default())].into();
             bench.agents.insert(called, Offer { applications, ..Offer::default() });
         }
-        let application = Application { service: Some(name("db")), recovery, ..Application::default() };
+        let application = Application { service: Some(name("db")), settings, ..Application::default() };
         bench.apply(Operation::CreateProfile {
             name: name("db"),
             spec: ProfileSpec { application, ..ProfileSpec::default() },
@@ -125,7 +125,7 @@ fn a_broken_application_does_not_tour_the_cluster() {
 
 #[test]
 fn the_old_server_is_a_spare_once_the_application_is_stable() {
-    let mut bench = Bench::new(Recovery { spare_old_server: true, ..moving() });
+    let mut bench = Bench::new(Settings { spare_old_server: true, ..moving() });
     bench.agents.retain(|server, _| server.as_str() <= "s2");
     let reports = [EXHAUSTED, EXHAUSTED, STABLE, EXHAUSTED];
     assert_eq!(reports.map(|condition| bench.after(condition)), ["s2", "s2", "s2", "s1"]);
@@ -133,7 +133,7 @@ fn the_old_server_is_a_spare_once_the_application_is_stable() {
 
 #[test]
 fn a_takeover_that_does_not_start_tries_the_next_spare() {
-    let mut bench = Bench::new(Recovery::default());
+    let mut bench = Bench::new(Settings::default());
     assert_eq!(bench.after(NEVER_STARTED), "s1", "an operator chose this server");
     bench.step(MoveStep::Replace { spare: name("s2"), silent_ms: 10_000 });
     bench.arrive();
@@ -142,8 +142,8 @@ fn a_takeover_that_does_not_start_tries_the_next_spare() {
 
 #[test]
 fn only_the_current_report_of_its_own_server_moves_a_profile_that_asks_for_it() {
-    assert_eq!(Bench::new(Recovery { maintenance: true, ..moving() }).after(EXHAUSTED), "s1");
-    assert_eq!(Bench::new(Recovery { on_failure: OnFailure::Restart, ..moving() }).after(EXHAUSTED), "s1");
+    assert_eq!(Bench::new(Settings { maintenance: true, ..moving() }).after(EXHAUSTED), "s1");
+    assert_eq!(Bench::new(Settings { on_failure: OnFailure::Restart, ..moving() }).after(EXHAUSTED), "s1");
     let bench = Bench::new(moving());
     assert_eq!(bench.decide(&name("s2"), bench.revision(), EXHAUSTED), None);
     assert_eq!(bench.decide(&name("s1"), Revision(1), EXHAUSTED), None);
@@ -152,7 +152,7 @@ fn only_the_current_report_of_its_own_server_moves_a_profile_that_asks_for_it() 
 #[test]
 fn a_move_that_did_not_help_is_undone_once() {
     for (spares, expected) in [("s2", ["s2", "s1", "s1", "s1", "s1"]), ("s6", ["s2", "s3", "s4", "s1", "s1"])] {
-        let mut bench = Bench::new(Recovery { spare_old_server: true, ..moving() });
+        let mut bench = Bench::new(Settings { spare_old_server: true, ..moving() });
         bench.agents.retain(|server, _| server.as_str() <= spares);
         let reports = [EXHAUSTED, NEVER_STARTED, NEVER_STARTED, NEVER_STARTED, NEVER_STARTED];
         assert_eq!(reports.map(|condition| bench.after(condition)), expected);

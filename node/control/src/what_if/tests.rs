@@ -43,8 +43,8 @@ fn cluster(options: &str) -> State {
 fn deploy(state: &mut State, profile: &str, number: u8, options: &str) {
     let on_server_loss = if options.contains("stay") { OnServerLoss::Stay } else { OnServerLoss::Spare };
     let mut application = Application { on_server_loss, ..Application::default() };
-    application.recovery.quorum_grace = options.contains("grace").then(|| "7d".parse().unwrap());
-    application.recovery.after.extend(options.contains("after").then(|| name("b")));
+    application.settings.quorum_grace = options.contains("grace").then(|| "7d".parse().unwrap());
+    application.settings.after.extend(options.contains("after").then(|| name("b")));
     application.service = Some(name("web"));
     let mac = MacSource::Fixed(format!("02:00:00:00:01:0{number}").parse().unwrap());
     let profile = name(profile);

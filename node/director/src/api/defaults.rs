@@ -41,7 +41,7 @@ impl Api {
             None => false,
         };
         if !inherits {
-            spec.application.recovery.on_failure = OnFailure::Restart;
+            spec.application.settings.on_failure = OnFailure::Restart;
         }
         Ok(())
     }

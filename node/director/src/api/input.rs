@@ -2,67 +2,18 @@
 
 use twinrail_proto::domain::ResourceKind;
 use twinrail_proto::grpc::convert::{
-    self, ApplicationFields, Path, Problems, parse_optional_reference, parse_reference, read_application,
-    read_description, read_each, read_luns, read_map, read_wwn_source,
+    self, Path, Problems, parse_optional_reference, parse_reference, read_application, read_description, read_each,
+    read_luns, read_map, read_wwn_source,
 };
 use twinrail_proto::grpc::v1;
 use twinrail_raft_store::state::{ProfileSpec, VhbaSpec, VnicSpec};
 
 pub fn read_profile(message: v1::Profile, at: &Path<'_>, problems: &mut Problems) -> Option<ProfileSpec> {
-    let v1::Profile {
-        local_name: _,
-        name: _,
-        template,
-        vnics,
-        vhbas,
-        mounts,
-        service,
-        on_server_loss,
-        spare_labels,
-        vm,
-        on_failure,
-        max_restarts,
-        apart,
-        spare_old_server,
-        maintenance,
-        quorum_grace,
-        after,
-        memory_bytes,
-        priority,
-        binding: _,
-        application: _,
-        last_move: _,
-        stopped: _,
-        etag: _,
-        create_time: _,
-        update_time: _,
-        description,
-        outage: _,
-    } = message;
-    let description = read_description(&description, at, problems);
-    let application = read_application(
-        ApplicationFields {
-            mounts,
-            service,
-            on_server_loss,
-            spare_labels,
-            vm,
-            on_failure,
-            max_restarts,
-            apart,
-            spare_old_server,
-            maintenance,
-            quorum_grace,
-            after,
-            memory_bytes,
-            priority,
-        },
-        at,
-        problems,
-    );
-    let template = parse_optional_reference(ResourceKind::Template, &template, &at.field("template"), problems);
-    let vnics = read_map(vnics, &at.field("vnics"), problems, read_vnic);
-    let vhbas = read_map(vhbas, &at.field("vhbas"), problems, read_vhba);
+    let description = read_description(&message.description, at, problems);
+    let application = read_application(&message, at, problems);
+    let template = parse_optional_reference(ResourceKind::Template, &message.template, &at.field("template"), problems);
+    let vnics = read_map(message.vnics, &at.field("vnics"), problems, read_vnic);
+    let vhbas = read_map(message.vhbas, &at.field("vhbas"), problems, read_vhba);
     Some(ProfileSpec {
         template: template?,
         vnics: vnics?,

@@ -90,5 +90,5 @@ impl Api {
 }
 
 fn declared_memory(state: &State, server: &Name) -> u64 {
-    state.profiles_on(server).map(|profile| profile.application.recovery.memory.bytes()).sum()
+    state.profiles_on(server).map(|profile| profile.application.settings.memory.bytes()).sum()
 }

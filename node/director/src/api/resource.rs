@@ -9,10 +9,10 @@ use twinrail_proto::domain::{
     ResourceKey, ResourceKind, Revision, San, SanSpec, Server, Template, User,
 };
 use twinrail_proto::grpc::convert::{
-    ApplicationFields, Path, Problems, Stamp, parse_etag, parse_name, parse_reference, read_access_list,
-    read_application, read_description, read_director, read_lan, read_pool, read_qos_policy, read_san, read_server,
-    read_template, read_user, resource_name, write_access_list, write_director, write_failover, write_lan, write_pool,
-    write_profile, write_qos_policy, write_san, write_server, write_template, write_user,
+    Path, Problems, Stamp, parse_etag, parse_name, parse_reference, read_access_list, read_application,
+    read_description, read_director, read_lan, read_pool, read_qos_policy, read_san, read_server, read_template,
+    read_user, resource_name, write_access_list, write_director, write_failover, write_lan, write_pool, write_profile,
+    write_qos_policy, write_san, write_server, write_template, write_user,
 };
 use twinrail_proto::grpc::v1;
 use twinrail_raft_store::state::{Applied, Operation, State, Versioned};
@@ -137,48 +137,8 @@ impl UpdatableResource for Profile {
     type Spec = (Name, Description, Application);
 
     fn read(message: v1::Profile, name: Name, at: &Path<'_>, problems: &mut Problems) -> Option<Self::Spec> {
-        let v1::Profile {
-            mounts,
-            service,
-            on_server_loss,
-            spare_labels,
-            vm,
-            on_failure,
-            max_restarts,
-            apart,
-            spare_old_server,
-            maintenance,
-            quorum_grace,
-            after,
-            memory_bytes,
-            priority,
-            description,
-            ..
-        } = message;
-        Some((
-            name,
-            read_description(&description, at, problems)?,
-            read_application(
-                ApplicationFields {
-                    mounts,
-                    service,
-                    on_server_loss,
-                    spare_labels,
-                    vm,
-                    on_failure,
-                    max_restarts,
-                    apart,
-                    spare_old_server,
-                    maintenance,
-                    quorum_grace,
-                    after,
-                    memory_bytes,
-                    priority,
-                },
-                at,
-                problems,
-            )?,
-        ))
+        let description = read_description(&message.description, at, problems)?;
+        Some((name, description, read_application(&message, at, problems)?))
     }
 
     fn update((name, description, application): Self::Spec, if_match: Option<Revision>) -> Operation {

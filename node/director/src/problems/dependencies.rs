@@ -37,7 +37,7 @@ fn first_in_chains<'a>(state: &'a State, profile: &'a Profile, waits: impl Fn(&N
     let mut waiting = vec![profile];
     let mut first = Vec::new();
     while let Some(profile) = waiting.pop() {
-        for name in profile.application.recovery.after.iter().filter(|name| visited.insert(*name)) {
+        for name in profile.application.settings.after.iter().filter(|name| visited.insert(*name)) {
             let list = if waits(name) { &mut waiting } else { &mut first };
             list.extend(state.profiles().get(name).map(|found| &found.value));
         }

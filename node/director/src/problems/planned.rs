@@ -75,7 +75,7 @@ fn excuses(state: &State, profile: &Profile, key: &ProblemKey) -> bool {
         _ if profile.is_stopped() => true,
         NoFileSystem => awaits_first_start(state, profile),
         _ => {
-            profile.application.recovery.maintenance
+            profile.application.settings.maintenance
                 && (is_of_manual_work(key) || is_of_server_in_maintenance(state, key))
         }
     }
@@ -106,7 +106,7 @@ fn is_expected(state: &State, observed: &Observed, key: &ProblemKey) -> bool {
         }
         QuorumAtRisk => directors(true).any(lacks_vote) && !directors(false).any(lacks_vote),
         NoSuccessor => directors(true).next().is_some() && !directors(false).any(cannot_serve),
-        _ if is_of_manual_work(key) => profile.is_some_and(|found| found.value.application.recovery.maintenance),
+        _ if is_of_manual_work(key) => profile.is_some_and(|found| found.value.application.settings.maintenance),
         _ => is_of_server_in_maintenance(state, key),
     }
 }

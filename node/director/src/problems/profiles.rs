@@ -77,7 +77,7 @@ impl Deployed<'_> {
             let text = format!("an operator has stopped the service of profile {name}");
             findings.add(Info, &self.subject(), Reason::ApplicationStopped, text).affects(profile);
         }
-        if profile.application.recovery.maintenance {
+        if profile.application.settings.maintenance {
             let text = format!("profile {name} is in maintenance, so it is neither checked nor recovered");
             findings.add(Info, &self.subject(), Reason::Maintenance, text).affects(profile);
         } else if let Some(cause) = self.observed.uncovered.get(name).cloned().or_else(|| self.why_stranded()) {

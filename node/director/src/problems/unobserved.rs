@@ -30,7 +30,7 @@ impl Unobserved {
             found.deployed.extend(state.profiles_on(server).map(|profile| profile.name.clone()));
             let running = state
                 .profiles_on(server)
-                .filter(|profile| !profile.is_stopped() && !profile.application.recovery.maintenance);
+                .filter(|profile| !profile.is_stopped() && !profile.application.settings.maintenance);
             found.profiles.extend(running.map(|profile| profile.name.clone()));
         }
         for (director, _) in observed.directors.iter().filter(|(_, view)| view.failure.is_some()) {

@@ -40,7 +40,7 @@ fn works(report: &ApplicationReport) -> bool {
 /// The deployed profiles that start after this one.
 pub fn dependents<'a>(state: &'a State, name: &'a Name) -> impl Iterator<Item = &'a Profile> {
     let profiles = state.profiles().values().map(|stored| &stored.value);
-    profiles.filter(move |profile| profile.binding.is_some() && profile.application.recovery.after.contains(name))
+    profiles.filter(move |profile| profile.binding.is_some() && profile.application.settings.after.contains(name))
 }
 
 /// Sends a new assignment to a server whenever a dependency of one of its profiles starts or stops running.
@@ -70,7 +70,7 @@ fn servers_by_dependency(state: &State) -> BTreeMap<Name, BTreeSet<Name>> {
     let mut servers: BTreeMap<Name, BTreeSet<Name>> = BTreeMap::new();
     for profile in state.profiles().values().map(|stored| &stored.value) {
         let Some(binding) = &profile.binding else { continue };
-        for name in &profile.application.recovery.after {
+        for name in &profile.application.settings.after {
             servers.entry(name.clone()).or_default().insert(binding.server.clone());
         }
     }

@@ -36,10 +36,10 @@ impl Cluster {
 
 /// The warning for a profile that is on this server, or is about to be, together with another of its group.
 pub fn not_apart(state: &State, profile: &Profile, server: &Name) -> Option<Problem> {
-    let settings = &profile.application.recovery;
+    let settings = &profile.application.settings;
     let group = settings.apart.as_ref()?;
     let mut others = state.profiles_on(server).filter(|other| other.name != profile.name);
-    let other = others.find(|other| settings.is_apart_from(&other.application.recovery))?;
+    let other = others.find(|other| settings.is_apart_from(&other.application.settings))?;
     let text = format!("server {server} also has profile {}, and group {group} is to be kept apart", other.name);
     Some(problem(Reason::NotApart, text))
 }

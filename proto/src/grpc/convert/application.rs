@@ -1,178 +1,102 @@
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use crate::domain::{
-    Application, LunNumber, MAX_DEPENDENCIES, MAX_RESTARTS, Memory, Mount, MountOption, MoveProblem, MoveState, Name,
-    OnFailure, OnServerLoss, PhaseTime, Priority, ProfileMove, Recovery, ResourceKind,
+    Application, LunNumber, Memory, Mount, MountOption, MoveProblem, MoveState, Name, OnFailure, OnServerLoss,
+    PhaseTime, Priority, ProfileMove, ProfileNames, QuorumGrace, ResourceKind, RestartLimit, Settings, StatedSettings,
 };
 use crate::grpc::v1;
+use crate::settings_table;
 
-use super::{
-    Path, Problems, parse_name, parse_reference, read_grace, read_map, reference, resource_name, timestamp, write_grace,
-};
+use super::settings::ApiValue;
+use super::{Path, Problems, parse_name, read_map, reference, resource_name, timestamp};
 
 /// A GPT has this many partition entries by default.
 const MAX_PARTITION: u8 = 128;
 
-/// The fields of an [`Application`], which `Profile` and `Template` both have.
-#[derive(Clone, Debug, Default, PartialEq)]
-pub struct ApplicationFields {
-    pub mounts: BTreeMap<String, v1::Mount>,
-    pub service: String,
-    pub on_server_loss: i32,
-    pub spare_labels: BTreeMap<String, String>,
-    pub vm: bool,
-    pub on_failure: i32,
-    pub max_restarts: u32,
-    pub apart: String,
-    pub spare_old_server: bool,
-    pub maintenance: bool,
-    pub quorum_grace: Option<prost_types::Duration>,
-    pub after: Vec<String>,
-    pub memory_bytes: u64,
-    pub priority: i32,
+/// A message with the fields of an [`Application`]: `Profile` or `Template`.
+pub trait HasApplication {
+    fn application_fields(&self) -> ApplicationFields;
+    fn with_application(self, fields: ApplicationFields) -> Self;
 }
 
+macro_rules! has_application {
+    ($Message:ident: $($field:ident),*) => {
+        impl HasApplication for v1::$Message {
+            fn application_fields(&self) -> ApplicationFields {
+                ApplicationFields { $($field: self.$field.clone()),* }
+            }
+
+            fn with_application(self, fields: ApplicationFields) -> Self {
+                Self { $($field: fields.$field,)* ..self }
+            }
+        }
+    };
+}
+
+macro_rules! application_fields {
+    (() $($(#[$attribute:meta])* $name:ident: $type:ty => $api:ident,)*) => {
+        /// The fields of an [`Application`] in their API form.
+        #[derive(Clone, Debug, Default, PartialEq)]
+        pub struct ApplicationFields {
+            pub mounts: BTreeMap<String, v1::Mount>,
+            pub service: String,
+            pub on_server_loss: i32,
+            pub spare_labels: BTreeMap<String, String>,
+            pub vm: bool,
+            $(pub $api: <$type as ApiValue>::Api,)*
+        }
+
+        has_application!(Profile: mounts, service, on_server_loss, spare_labels, vm, $($api),*);
+        has_application!(Template: mounts, service, on_server_loss, spare_labels, vm, $($api),*);
+
+        impl ApplicationFields {
+            /// Sets the stated settings and keeps the others.
+            pub fn set(&mut self, stated: &StatedSettings) {
+                $(if let Some(value) = &stated.$name {
+                    self.$api = value.write();
+                })*
+            }
+        }
+
+        fn write_settings(settings: &Settings) -> ApplicationFields {
+            ApplicationFields { $($api: settings.$name.write(),)* ..Default::default() }
+        }
+
+        fn read_settings(fields: &ApplicationFields, at: &Path<'_>, problems: &mut Problems) -> Option<Settings> {
+            $(let $name = <$type>::read(&fields.$api, &at.field(stringify!($api)), problems);)*
+            Some(Settings { $($name: $name?,)* })
+        }
+    };
+}
+
+settings_table!(application_fields!());
+
 pub fn write_application(application: &Application) -> ApplicationFields {
-    let Application { mounts, service, on_server_loss, spare_labels, vm, recovery } = application;
-    let Recovery {
-        on_failure,
-        max_restarts,
-        apart,
-        spare_old_server,
-        maintenance,
-        quorum_grace,
-        after,
-        memory,
-        priority,
-    } = recovery;
-    let on_failure = match on_failure {
-        OnFailure::Nothing => v1::OnFailure::Nothing,
-        OnFailure::Restart => v1::OnFailure::Restart,
-        OnFailure::Move => v1::OnFailure::Move,
-    };
-    let on_server_loss = match on_server_loss {
-        OnServerLoss::Stay => v1::OnServerLoss::Stay,
-        OnServerLoss::Spare => v1::OnServerLoss::Spare,
-    };
+    let Application { mounts, service, on_server_loss, spare_labels, vm, settings } = application;
     ApplicationFields {
-        mounts: mounts.iter().map(|(name, it)| (name.to_string(), write_mount(it))).collect(),
-        service: service.as_ref().map(Name::to_string).unwrap_or_default(),
-        on_server_loss: on_server_loss.into(),
+        mounts: mounts.iter().map(|(name, mount)| (name.to_string(), write_mount(mount))).collect(),
+        service: service.write(),
+        on_server_loss: on_server_loss.write(),
         spare_labels: spare_labels.clone(),
         vm: *vm,
-        on_failure: on_failure.into(),
-        max_restarts: max_restarts.unwrap_or_default(),
-        apart: apart.as_ref().map(Name::to_string).unwrap_or_default(),
-        spare_old_server: *spare_old_server,
-        maintenance: *maintenance,
-        quorum_grace: quorum_grace.map(write_grace),
-        after: after.iter().map(|name| resource_name(ResourceKind::Profile, name)).collect(),
-        memory_bytes: memory.bytes(),
-        priority: write_priority(*priority).into(),
+        ..write_settings(settings)
     }
 }
 
-pub fn read_application(fields: ApplicationFields, at: &Path<'_>, problems: &mut Problems) -> Option<Application> {
-    let ApplicationFields {
-        mounts,
-        service,
-        on_server_loss,
-        spare_labels,
-        vm,
-        on_failure,
-        max_restarts,
-        apart,
-        spare_old_server,
-        maintenance,
-        quorum_grace,
-        after,
-        memory_bytes,
-        priority,
-    } = fields;
-    let mounts = read_map(mounts, &at.field("mounts"), problems, read_mount);
-    let service = read_optional_name(&service, &at.field("service"), problems);
-    let on_server_loss = match v1::OnServerLoss::try_from(on_server_loss) {
-        Ok(v1::OnServerLoss::Unspecified | v1::OnServerLoss::Stay) => Ok(OnServerLoss::Stay),
-        Ok(v1::OnServerLoss::Spare) => Ok(OnServerLoss::Spare),
-        Err(_) => Err("must be ON_SERVER_LOSS_STAY or ON_SERVER_LOSS_SPARE"),
-    };
-    let on_server_loss = problems.check(&at.field("on_server_loss"), on_server_loss);
-    let on_failure = problems.check(&at.field("on_failure"), read_on_failure(on_failure));
-    let max_restarts = problems.check(&at.field("max_restarts"), read_max_restarts(max_restarts));
-    let apart = read_optional_name(&apart, &at.field("apart"), problems);
-    let quorum_grace = match quorum_grace {
-        Some(grace) => read_grace(grace, &at.field("quorum_grace"), problems).map(Some),
-        None => Some(None),
-    };
-    let after = read_dependencies(&after, &at.field("after"), problems);
-    let memory = problems.check(&at.field("memory_bytes"), Memory::try_from(memory_bytes));
-    let priority = problems.check(&at.field("priority"), read_priority(priority));
-    let recovery = Recovery {
-        on_failure: on_failure?,
-        max_restarts: max_restarts?,
-        apart: apart?,
-        spare_old_server,
-        maintenance,
-        quorum_grace: quorum_grace?,
-        after: after?,
-        memory: memory?,
-        priority: priority?,
-    };
+pub fn read_application(message: &impl HasApplication, at: &Path<'_>, problems: &mut Problems) -> Option<Application> {
+    let fields = message.application_fields();
+    let mounts = read_map(fields.mounts.clone(), &at.field("mounts"), problems, read_mount);
+    let service = ApiValue::read(&fields.service, &at.field("service"), problems);
+    let on_server_loss = OnServerLoss::read(&fields.on_server_loss, &at.field("on_server_loss"), problems);
+    let settings = read_settings(&fields, at, problems);
     Some(Application {
         mounts: mounts?,
         service: service?,
         on_server_loss: on_server_loss?,
-        spare_labels,
-        vm,
-        recovery,
+        spare_labels: fields.spare_labels,
+        vm: fields.vm,
+        settings: settings?,
     })
-}
-
-fn read_optional_name(text: &str, at: &Path<'_>, problems: &mut Problems) -> Option<Option<Name>> {
-    if text.is_empty() { Some(None) } else { parse_name(text, at, problems).map(Some) }
-}
-
-fn read_dependencies(names: &[String], at: &Path<'_>, problems: &mut Problems) -> Option<BTreeSet<Name>> {
-    if names.len() > MAX_DEPENDENCIES {
-        problems.add(at, format!("has {} profiles; the limit is {MAX_DEPENDENCIES}", names.len()));
-        return None;
-    }
-    names.iter().map(|name| parse_reference(ResourceKind::Profile, name, at, problems)).collect()
-}
-
-fn read_on_failure(value: i32) -> Result<OnFailure, &'static str> {
-    match v1::OnFailure::try_from(value) {
-        Ok(v1::OnFailure::Unspecified | v1::OnFailure::Nothing) => Ok(OnFailure::Nothing),
-        Ok(v1::OnFailure::Restart) => Ok(OnFailure::Restart),
-        Ok(v1::OnFailure::Move) => Ok(OnFailure::Move),
-        Err(_) => Err("must be ON_FAILURE_NOTHING, ON_FAILURE_RESTART or ON_FAILURE_MOVE"),
-    }
-}
-
-/// The default is left out, so that the messages of profiles without a priority are as before.
-fn write_priority(priority: Priority) -> v1::ProfilePriority {
-    match priority {
-        Priority::High => v1::ProfilePriority::High,
-        Priority::Normal => v1::ProfilePriority::Unspecified,
-        Priority::Low => v1::ProfilePriority::Low,
-    }
-}
-
-fn read_priority(value: i32) -> Result<Priority, &'static str> {
-    match v1::ProfilePriority::try_from(value) {
-        Ok(v1::ProfilePriority::High) => Ok(Priority::High),
-        Ok(v1::ProfilePriority::Unspecified | v1::ProfilePriority::Normal) => Ok(Priority::Normal),
-        Ok(v1::ProfilePriority::Low) => Ok(Priority::Low),
-        Err(_) => Err("must be PROFILE_PRIORITY_HIGH, PROFILE_PRIORITY_NORMAL or PROFILE_PRIORITY_LOW"),
-    }
-}
-
-fn read_max_restarts(value: u32) -> Result<Option<u32>, String> {
-    match value {
-        0 => Ok(None),
-        1..=MAX_RESTARTS => Ok(Some(value)),
-        _ => Err(format!("{value} is out of range; use 1 to {MAX_RESTARTS}, or 0 for the default")),
-    }
 }
 
 fn write_mount(Mount { vhba, lun, partition, read_only, options, raw, format }: &Mount) -> v1::Mount {

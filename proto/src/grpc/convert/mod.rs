@@ -5,7 +5,8 @@
 //!   domain value ──write_*(value, …)──▶ message                               cannot fail
 //! ```
 //!
-//! * Every field of both sides is named in a destructuring without `..`: a new one does not compile until it is handled here.
+//! * Every field of both sides is named in a destructuring without `..`: a new one does not compile until it is handled
+//!   here. The exception is the settings of profiles and templates, which come from [`settings_table`](crate::settings_table).
 //! * All wrong fields of a message are reported at once, each with its full path (`template.vnics[eth0].vlan.access`).
 //! * Output fields are written, and ignored when read.
 //! * Only checks that need no state are made here; the state machine makes the rest.
@@ -26,6 +27,7 @@ mod quality;
 mod restrictions;
 mod san;
 mod server;
+mod settings;
 mod stamp;
 mod template;
 mod timing;
@@ -35,7 +37,9 @@ pub use adapter::{
     read_each, read_mtu, read_vlan, read_vnic, read_vnic_template, read_wwn_source, vhba_like, vnic_like, write_vhba,
     write_vnic, write_vnic_template,
 };
-pub use application::{ApplicationFields, read_application, write_application, write_move_problem, write_profile_move};
+pub use application::{
+    ApplicationFields, HasApplication, read_application, write_application, write_move_problem, write_profile_move,
+};
 pub use claims::{
     read_address_claims, read_lun_rules, read_volumes, write_address_claims, write_disk_claims, write_lun_rules,
     write_volumes,

@@ -2,7 +2,7 @@ use crate::domain::{AdapterId, Binding, BindingPhase, Profile, ResourceKind, Vhb
 use crate::grpc::v1;
 
 use super::{
-    ApplicationFields, Stamp, etag, reference, resource_name, timestamp, write_application, write_profile_move,
+    HasApplication, Stamp, etag, reference, resource_name, timestamp, write_application, write_profile_move,
     write_vhba, write_vnic,
 };
 
@@ -21,22 +21,6 @@ pub fn write_profile(profile: &Profile, stamp: Stamp) -> v1::Profile {
         local_name,
         description,
     } = profile;
-    let ApplicationFields {
-        mounts,
-        service,
-        on_server_loss,
-        spare_labels,
-        vm,
-        on_failure,
-        max_restarts,
-        apart,
-        spare_old_server,
-        maintenance,
-        quorum_grace,
-        after,
-        memory_bytes,
-        priority,
-    } = write_application(application);
     let modified = stamp.modified;
     let there = |id: &AdapterId| {
         let name = binding.as_ref()?.renamed.adapters.get(id)?.to_string();
@@ -51,29 +35,15 @@ pub fn write_profile(profile: &Profile, stamp: Stamp) -> v1::Profile {
         vhbas: vhbas.iter().map(|(key, vhba)| (key.to_string(), write_vhba(vhba))).collect(),
         binding: binding.as_ref().map(write_binding),
         local_name: local_name.as_ref().map(ToString::to_string).unwrap_or_default(),
-        mounts,
-        service,
-        on_server_loss,
-        spare_labels,
-        vm,
-        on_failure,
-        max_restarts,
-        apart,
-        spare_old_server,
-        maintenance,
-        quorum_grace,
-        after,
-        memory_bytes,
-        priority,
         stopped: profile.is_stopped(),
-        application: None,
         last_move: last_move.as_ref().map(|it| write_profile_move(name, it)),
         etag: etag(modified),
         create_time: Some(timestamp(stamp.created_at)),
         update_time: Some(timestamp(stamp.modified_at)),
         description: description.to_string(),
-        outage: None,
+        ..Default::default()
     }
+    .with_application(write_application(application))
 }
 
 /// A pending release shows as RELEASING: clients wait in that state until the profile has left its server.

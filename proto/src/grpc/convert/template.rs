@@ -4,29 +4,13 @@ use crate::domain::{LunChoice, Name, ResourceKind, Template, TemplateMode, VhbaT
 use crate::grpc::v1;
 
 use super::{
-    ApplicationFields, Path, Problems, Stamp, etag, parse_name, parse_optional_reference, parse_reference,
+    HasApplication, Path, Problems, Stamp, etag, parse_name, parse_optional_reference, parse_reference,
     read_application, read_description, read_luns, read_vnic_template, reference, resource_name, timestamp,
     write_application, write_lun_numbers, write_vnic_template,
 };
 
 pub fn write_template(template: &Template, stamp: Stamp) -> v1::Template {
     let Template { name, mode, vnics, vhbas, application, description } = template;
-    let ApplicationFields {
-        mounts,
-        service,
-        on_server_loss,
-        spare_labels,
-        vm,
-        on_failure,
-        max_restarts,
-        apart,
-        spare_old_server,
-        maintenance,
-        quorum_grace,
-        after,
-        memory_bytes,
-        priority,
-    } = write_application(application);
     let mode = match mode {
         TemplateMode::Initial => v1::TemplateMode::Initial,
         TemplateMode::Updating => v1::TemplateMode::Updating,
@@ -36,76 +20,21 @@ pub fn write_template(template: &Template, stamp: Stamp) -> v1::Template {
         mode: mode.into(),
         vnics: vnics.iter().map(|(name, vnic)| (name.to_string(), write_vnic_template(vnic))).collect(),
         vhbas: vhbas.iter().map(|(name, vhba)| (name.to_string(), write_vhba(vhba))).collect(),
-        mounts,
-        service,
-        on_server_loss,
-        spare_labels,
-        vm,
-        on_failure,
-        max_restarts,
-        apart,
-        spare_old_server,
-        maintenance,
-        quorum_grace,
-        after,
-        memory_bytes,
-        priority,
         etag: etag(stamp.modified),
         create_time: Some(timestamp(stamp.created_at)),
         update_time: Some(timestamp(stamp.modified_at)),
         description: description.to_string(),
+        ..Default::default()
     }
+    .with_application(write_application(application))
 }
 
 pub fn read_template(message: v1::Template, name: Name, at: &Path<'_>, problems: &mut Problems) -> Option<Template> {
-    let v1::Template {
-        name: _,
-        mode,
-        vnics,
-        vhbas,
-        mounts,
-        service,
-        on_server_loss,
-        spare_labels,
-        vm,
-        on_failure,
-        max_restarts,
-        apart,
-        spare_old_server,
-        maintenance,
-        quorum_grace,
-        after,
-        memory_bytes,
-        priority,
-        etag: _,
-        create_time: _,
-        update_time: _,
-        description,
-    } = message;
-    let description = read_description(&description, at, problems);
-    let mode = read_mode(mode, &at.field("mode"), problems);
-    let vnics = read_map(vnics, &at.field("vnics"), problems, read_vnic_template);
-    let vhbas = read_map(vhbas, &at.field("vhbas"), problems, read_vhba);
-    let application = read_application(
-        ApplicationFields {
-            mounts,
-            service,
-            on_server_loss,
-            spare_labels,
-            vm,
-            on_failure,
-            max_restarts,
-            apart,
-            spare_old_server,
-            maintenance,
-            quorum_grace,
-            after,
-            memory_bytes,
-            priority,
-        },
-        at,
-        problems,
-    );
+    let description = read_description(&message.description, at, problems);
+    let mode = read_mode(message.mode, &at.field("mode"), problems);
+    let vnics = read_map(message.vnics.clone(), &at.field("vnics"), problems, read_vnic_template);
+    let vhbas = read_map(message.vhbas.clone(), &at.field("vhbas"), problems, read_vhba);
+    let application = read_application(&message, at, problems);
     Some(Template {
         name,
         mode: mode?,

@@ -6,9 +6,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use twinrail_proto::domain::{
     AccessList, AdminState, Application, Binding, BindingPhase, Description, Director, DirectorRole, Epoch,
-    FailoverReceipt, Home, Labels, Lan, LanLimits, LunChoice, LunNumber, MacSource, Name, OnFailure, OnServerLoss,
-    Pool, PoolRanges, Profile, QosPolicy, RailAddresses, Recovery, Restrictions, San, SanDisk, SanFence, SanSpec,
-    Server, Template, TemplateMode, User, Vhba, VhbaTemplate, Vnic, VnicTemplate, WwnSource,
+    FailoverReceipt, Home, Labels, Lan, LanLimits, LunChoice, LunNumber, MacSource, Name, OnServerLoss, Pool,
+    PoolRanges, Profile, QosPolicy, RailAddresses, Restrictions, San, SanDisk, SanFence, SanSpec, Server, Template,
+    TemplateMode, User, Vhba, VhbaTemplate, Vnic, VnicTemplate, WwnSource,
 };
 
 use super::{Described, Effect, Field, compare_each, field, list, optional};
@@ -97,32 +97,13 @@ fn label_fields<'a>(name: &'a str, labels: &'a Labels) -> impl Iterator<Item = F
 
 impl Described for Application {
     fn fields(&self) -> Vec<Field> {
-        let Application { mounts, service, on_server_loss, spare_labels, vm, recovery } = self;
-        let Recovery {
-            on_failure,
-            max_restarts,
-            apart,
-            spare_old_server,
-            maintenance,
-            quorum_grace,
-            after,
-            memory,
-            priority,
-        } = recovery;
+        let Application { mounts, service, on_server_loss, spare_labels, vm, settings } = self;
         let mut fields: Vec<Field> = mounts.iter().map(|(name, it)| field(format!("mounts[{name}]"), it)).collect();
         fields.extend(optional("service", service));
         fields.extend((*on_server_loss == OnServerLoss::Spare).then(|| field("on_server_loss", "spare")));
         fields.extend(label_fields("spare_labels", spare_labels));
         fields.extend(vm.then(|| field("vm", true)));
-        fields.extend((*on_failure != OnFailure::Nothing).then(|| field("on_failure", on_failure)));
-        fields.extend(optional("max_restarts", max_restarts));
-        fields.extend(optional("apart", apart));
-        fields.extend(spare_old_server.then(|| field("spare_old_server", true)));
-        fields.extend(maintenance.then(|| field("maintenance", true)));
-        fields.extend(optional("quorum_grace", quorum_grace));
-        fields.extend(after.iter().map(|name| field(format!("after[{name}]"), true)));
-        fields.extend((!memory.is_none()).then(|| field("memory", memory)));
-        fields.extend((!priority.is_normal()).then(|| field("priority", priority)));
+        fields.extend(settings.fields().into_iter().map(|(name, value)| (name.into(), value)));
         fields
     }
 }

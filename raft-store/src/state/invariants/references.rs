@@ -24,7 +24,7 @@ pub(super) fn check(state: &State) -> Vec<String> {
     for profile in state.profiles().values().map(|versioned| &versioned.value) {
         let by = || format!("profiles/{}", profile.name);
         named.extend(profile.template.iter().map(|template| (by(), Template::key(template))));
-        named.extend(profile.application.recovery.after.iter().map(|other| (by(), Profile::key(other))));
+        named.extend(profile.application.settings.after.iter().map(|other| (by(), Profile::key(other))));
         named.extend(occupied(profile).map(|server| (by(), Server::key(server))));
         named.extend(profile.vnics.values().map(|vnic| (by(), Lan::key(&vnic.settings.lan))));
         named.extend(profile.vhbas.values().map(|vhba| (by(), San::key(&vhba.san))));

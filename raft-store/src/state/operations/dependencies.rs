@@ -14,8 +14,8 @@ use crate::state::stored_resource::StoredResource;
 /// Runs after every operation, because an updating template also changes the dependencies of its profiles.
 pub(super) fn check_edited(draft: &Draft<'_>) -> Result<(), Rejection> {
     for profile in draft.edited::<Profile>() {
-        let after = &profile.application.recovery.after;
-        let before = draft.base.profiles().get(&profile.name).map(|stored| &stored.value.application.recovery.after);
+        let after = &profile.application.settings.after;
+        let before = draft.base.profiles().get(&profile.name).map(|stored| &stored.value.application.settings.after);
         if after.is_empty() || before == Some(after) {
             continue;
         }
@@ -37,14 +37,14 @@ pub(super) fn check_edited(draft: &Draft<'_>) -> Result<(), Rejection> {
 
 /// Refuses the deletion of a profile that another one starts after.
 pub(super) fn check_unneeded(draft: &Draft<'_>, name: &Name) -> Result<(), Rejection> {
-    let dependents = draft.all::<Profile>().filter(|profile| profile.application.recovery.after.contains(name));
+    let dependents = draft.all::<Profile>().filter(|profile| profile.application.settings.after.contains(name));
     draft.check_unreferenced(Profile::key(name), dependents.map(|profile| Profile::key(&profile.name).to_string()))
 }
 
 /// The names on a path from the profile back to itself. It does not recurse, because a chain can be long.
 fn cycle_through<'a>(draft: &'a Draft<'_>, start: &'a Name) -> Option<Vec<&'a str>> {
     let dependencies =
-        |name| draft.get::<Profile>(name).into_iter().flat_map(|profile| &profile.application.recovery.after);
+        |name| draft.get::<Profile>(name).into_iter().flat_map(|profile| &profile.application.settings.after);
     let mut visited = BTreeSet::new();
     let mut path = vec![(start, dependencies(start))];
     while let Some((_, untried)) = path.last_mut() {

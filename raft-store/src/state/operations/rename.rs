@@ -169,7 +169,7 @@ fn change_each<T: StoredResource>(draft: &mut Draft<'_>, change: impl Fn(&mut T)
 
 /// Visits each reference to another resource. Homes are skipped: a director that is a home cannot be renamed.
 fn visit_profile(profile: &mut Profile, visit: impl Fn(ResourceKind, &mut Name)) {
-    visit_set(ResourceKind::Profile, &mut profile.application.recovery.after, &visit);
+    visit_set(ResourceKind::Profile, &mut profile.application.settings.after, &visit);
     profile.template.iter_mut().for_each(|it| visit(ResourceKind::Template, it));
     if let Some(binding) = &mut profile.binding {
         visit(ResourceKind::Server, &mut binding.server);
@@ -206,7 +206,7 @@ fn visit_profile(profile: &mut Profile, visit: impl Fn(ResourceKind, &mut Name))
 }
 
 fn visit_template(template: &mut Template, visit: impl Fn(ResourceKind, &mut Name)) {
-    visit_set(ResourceKind::Profile, &mut template.application.recovery.after, &visit);
+    visit_set(ResourceKind::Profile, &mut template.application.settings.after, &visit);
     for vnic in template.vnics.values_mut() {
         visit(ResourceKind::Lan, &mut vnic.settings.lan);
         vnic.settings.qos.iter_mut().for_each(|it| visit(ResourceKind::QosPolicy, it));

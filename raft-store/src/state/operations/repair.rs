@@ -62,7 +62,7 @@ pub(super) fn note_return(draft: &mut Draft<'_>, profile: &Name, spare: &Name, t
     if failed_on.len() < MAX_RECOVERY_MOVES {
         failed_on.push(spare.clone());
     }
-    if returning.application.recovery.spare_old_server {
+    if returning.application.settings.spare_old_server {
         draft.edit::<Server>(to)?.spare = false;
     }
     Ok(())
@@ -78,7 +78,7 @@ pub(super) fn on_left(draft: &mut Draft<'_>, profile: &Name, server: &Name) -> R
     // The server's profiles leave one by one, and any of them may ask for this.
     let asks = |other: &Profile| {
         let has_left = other.last_move.as_ref().is_some_and(|record| record.is_automatic() && record.from == *server);
-        has_left && other.application.recovery.spare_old_server
+        has_left && other.application.settings.spare_old_server
     };
     let is_empty = draft.base.profiles_on(server).all(|other| other.name == *profile);
     if is_empty && !draft.require::<Server>(server)?.shared_spare && draft.all::<Profile>().any(asks) {

@@ -144,19 +144,24 @@ levels! {
     LunChoice { Self { mask: _, boot: _, shared } => Vocabulary::RELEASE_0_6.when(!shared.is_empty()) }
 }
 
+/// Whether a setting that 0.5 lacks is set.
+fn has_new(settings: &Settings) -> bool {
+    const OF_0_5: &str =
+        "on_failure max_restarts apart spare_old_server maintenance quorum_grace after memory priority";
+    let is_old = |field: &str| OF_0_5.split(' ').any(|old| field.split('[').next() == Some(old));
+    !settings.fields().iter().all(|(field, _)| is_old(field))
+}
+
 // Applications and their moves.
 levels! {
     Application {
-        Self { mounts, service: _, on_server_loss, spare_labels: _, vm: _, recovery } => {
-            highest([recovery.level(), mounts.level(), on_server_loss.level()])
+        Self { mounts, service: _, on_server_loss, spare_labels: _, vm: _, settings } => {
+            highest([settings.level(), mounts.level(), on_server_loss.level()])
         }
     }
     Mount { Self { vhba: _, lun: _, partition: _, read_only: _, options: _, raw: _, format: _ } => OLDEST }
-    Recovery {
-        Self {
-            on_failure, max_restarts: _, apart: _, spare_old_server: _, maintenance: _, quorum_grace: _, after: _,
-            memory: _, priority: _,
-        } => on_failure.level()
+    Settings {
+        settings @ Self { on_failure, .. } => on_failure.level().max(Vocabulary::RELEASE_0_6.when(has_new(settings)))
     }
     OnFailure { Self::Nothing | Self::Restart | Self::Move => OLDEST }
     ServiceAction { Self::Stop | Self::Start | Self::Restart | Self::Settle => OLDEST }

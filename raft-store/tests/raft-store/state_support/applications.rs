@@ -1,8 +1,8 @@
 //! Mounts, services and the steps of a move.
 
 use twinrail_proto::domain::{
-    Application, Labels, LunNumber, Mount, MoveProblem, OnFailure, OnServerLoss, PhaseTime, Prepared, Recovery,
-    Revision,
+    Application, Labels, LunNumber, Mount, MoveProblem, OnFailure, OnServerLoss, PhaseTime, Prepared, Revision,
+    Settings,
 };
 use twinrail_raft_store::state::MoveStep;
 
@@ -31,12 +31,12 @@ pub fn application(words: &mut Line<'_>) -> Application {
         on_server_loss: if words.flag("spare") { OnServerLoss::Spare } else { OnServerLoss::Stay },
         spare_labels: labels(words),
         vm: words.flag("vm"),
-        recovery: Recovery {
+        settings: Settings {
             on_failure: if words.flag("restart") { OnFailure::Restart } else { OnFailure::Nothing },
             apart: words.option("apart").map(|group| name(&group)),
             quorum_grace: words.option("grace").map(|grace| parse(&grace)),
             after: std::iter::from_fn(|| words.option("after")).map(|other| name(&other)).collect(),
-            ..Recovery::default()
+            ..Settings::default()
         },
     }
 }

@@ -108,7 +108,7 @@ impl Director {
                 has_mounts: !profile.vhbas.is_empty(),
                 has_service: true,
                 needs_permit: permit::is_needed(profile),
-                restart_limit: profile.application.recovery.restart_limit(),
+                restart_limit: profile.application.settings.restart_limit(),
                 ..Goal::default()
             };
             Some((profile.name.clone(), ServicePlan { revision: self.state.profiles()[&profile.name].modified, goal }))

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use twinrail_proto::domain::{
     AdminState, Application, Director, DirectorId, DirectorRole, Lan, LunChoice, MacAddress, Name, OnFailure,
-    OnServerLoss, Pool, PoolRanges, RailAddresses, Recovery, Revision, SanPort, SanSpec, Server, Timing, Wwn,
-    WwnSource,
+    OnServerLoss, Pool, PoolRanges, RailAddresses, RestartLimit, Revision, SanPort, SanSpec, Server, Settings, Timing,
+    Wwn, WwnSource,
 };
 use twinrail_raft_store::state::{Command, Operation, ProfileSpec, State, VhbaSpec, Vocabulary};
 
@@ -162,17 +162,17 @@ fn profile_spec(number: u8, params: &Params) -> ProfileSpec {
     let vhbas = if number < 2 { BTreeMap::from([(name(&format!("h{number}")), vhba)]) } else { BTreeMap::new() };
     let on_server_loss = if params.has_spares() && number != 2 { OnServerLoss::Spare } else { OnServerLoss::Stay };
     let service = (params.services && number != 1).then(|| name(SERVICE));
-    let recovery = match number {
+    let settings = match number {
         0 | 2 if params.services => {
-            Recovery { on_failure: OnFailure::Move, max_restarts: Some(1), ..Recovery::default() }
+            Settings { on_failure: OnFailure::Move, max_restarts: RestartLimit(Some(1)), ..Settings::default() }
         }
-        _ => Recovery::default(),
+        _ => Settings::default(),
     };
     // A profile that asks for a spare has no grace unless it sets one.
-    let recovery =
-        Recovery { quorum_grace: (number == 0 && !params.grace.is_none()).then_some(params.grace), ..recovery };
+    let settings =
+        Settings { quorum_grace: (number == 0 && !params.grace.is_none()).then_some(params.grace), ..settings };
     let application =
-        Application { on_server_loss, service, recovery, vm: number < params.vms, ..Application::default() };
+        Application { on_server_loss, service, settings, vm: number < params.vms, ..Application::default() };
     ProfileSpec {
         vnics: BTreeMap::from([(vnic_name(number.into()), vnic_spec())]),
         vhbas,

@@ -1,13 +1,67 @@
-//! `mount.NAME`, `service`, and the recovery and spare settings, in a template or a profile.
+//! `mount.NAME`, `service`, and the other settings, in a template or a profile.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
-use twinrail_proto::domain::{self, Application, FileSystemType, LunNumber, MountOption, Name};
-use twinrail_proto::grpc::convert::{ApplicationFields, Path, Problems, read_application};
+use twinrail_proto::domain::{
+    self, Application, FileSystemType, LunNumber, Memory, MountOption, Name, OnFailure, Priority, ProfileNames,
+    QuorumGrace, RestartLimit,
+};
+use twinrail_proto::grpc::convert::{HasApplication, Path, Problems, read_application};
 
 use super::{is_default, strange};
+use crate::cluster_file::values::{Grace, Restarts};
 use crate::failure::Failure;
+
+/// The file's notation for a type in the table of settings.
+pub trait InFile {
+    type Value;
+    fn from_file(value: Self::Value) -> Self;
+    /// `None`: the file omits the key.
+    fn into_file(self) -> Option<Self::Value>;
+}
+
+macro_rules! as_stored {
+    ($($type:ty),*) => {$(
+        impl InFile for $type {
+            type Value = Self;
+
+            fn from_file(value: Self) -> Self {
+                value
+            }
+
+            fn into_file(self) -> Option<Self> {
+                Some(self)
+            }
+        }
+    )*};
+}
+
+as_stored!(bool, Memory, OnFailure, Option<Name>, Priority, ProfileNames);
+
+impl InFile for RestartLimit {
+    type Value = Restarts;
+
+    fn from_file(Restarts(limit): Restarts) -> Self {
+        limit
+    }
+
+    fn into_file(self) -> Option<Restarts> {
+        Some(Restarts(self))
+    }
+}
+
+impl InFile for Option<QuorumGrace> {
+    type Value = Grace;
+
+    fn from_file(Grace(grace): Grace) -> Self {
+        Some(grace)
+    }
+
+    fn into_file(self) -> Option<Grace> {
+        self.map(Grace)
+    }
+}
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -53,9 +107,9 @@ pub fn write_mounts(mounts: BTreeMap<Name, domain::Mount>) -> BTreeMap<Name, Mou
     mounts.into_iter().map(|(name, it)| (name, mount(it))).collect()
 }
 
-pub fn describe(fields: ApplicationFields) -> Result<Application, Failure> {
+pub fn describe(message: &impl HasApplication) -> Result<Application, Failure> {
     let mut problems = Problems::default();
-    let application = read_application(fields, &Path::Root("response"), &mut problems);
+    let application = read_application(message, &Path::Root("response"), &mut problems);
     problems
         .finish(application)
         .map_err(|errors| strange(Vec::from_iter(errors.iter().map(ToString::to_string)).join("; ")))

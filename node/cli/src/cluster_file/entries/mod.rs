@@ -1,7 +1,8 @@
 //! The entries of the file, named as on the command line: `--mac-pool` is `mac_pool`. Defaults are left out.
 //!
 //! Each entry has two conversions: `message` makes what the API takes, and `describe` reads what the API gives. Both
-//! name every field, without `..`, so that a new field does not compile until `export` and `apply` handle it.
+//! name every field, without `..`, so that a new field does not compile until `export` and `apply` handle it. The
+//! settings of profiles and templates come from their table instead.
 
 mod access_list;
 mod adapter;

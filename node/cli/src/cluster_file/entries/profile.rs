@@ -1,145 +1,93 @@
 //! `[template.NAME]` and `[profile.NAME]`.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 use twinrail_proto::domain::{
-    Application, Labels, Memory, Name, OnFailure, OnServerLoss, Priority, Recovery, ResourceKind, TemplateMode,
+    Application, Labels, Memory, Name, OnFailure, OnServerLoss, Priority, ProfileNames, QuorumGrace, ResourceKind,
+    RestartLimit, Settings, StatedSettings, TemplateMode,
 };
-use twinrail_proto::grpc::convert::{ApplicationFields, reference, write_application};
+use twinrail_proto::grpc::convert::{HasApplication, reference, write_application};
 use twinrail_proto::grpc::v1;
+use twinrail_proto::settings_table;
 
-use super::application::{self, Mount, read_mounts, write_mounts};
+use super::application::{self, InFile, Mount, read_mounts, write_mounts};
 use super::{Pool, Vhba, Vnic, each, is_default, own_or_none, read};
-use crate::cluster_file::values::{Grace, RestartLimit};
 use crate::failure::Failure;
 
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields, default)]
-pub struct Template {
-    #[serde(skip_serializing_if = "is_default", deserialize_with = "super::description")]
-    pub description: String,
-    #[serde(skip_serializing_if = "is_initial")]
-    pub mode: TemplateMode,
-    #[serde(skip_serializing_if = "is_default")]
-    pub vnic: BTreeMap<Name, Vnic>,
-    #[serde(skip_serializing_if = "is_default")]
-    pub vhba: BTreeMap<Name, Vhba>,
-    #[serde(skip_serializing_if = "is_default")]
-    pub mount: BTreeMap<Name, Mount>,
-    #[serde(skip_serializing_if = "is_default")]
-    pub service: Option<Name>,
-    #[serde(skip_serializing_if = "is_default")]
-    pub on_server_loss: OnServerLoss,
-    #[serde(skip_serializing_if = "is_default")]
-    pub spare_label: Labels,
-    #[serde(skip_serializing_if = "is_default")]
-    pub vm: bool,
-    #[serde(skip_serializing_if = "is_default")]
-    pub on_failure: Option<OnFailure>,
-    #[serde(skip_serializing_if = "is_default")]
-    pub max_restarts: RestartLimit,
-    #[serde(skip_serializing_if = "is_default")]
-    pub apart: Option<Name>,
-    #[serde(skip_serializing_if = "is_default")]
-    pub spare_old_server: bool,
-    #[serde(skip_serializing_if = "is_default")]
-    pub maintenance: bool,
-    #[serde(skip_serializing_if = "is_default")]
-    pub quorum_grace: Option<Grace>,
-    #[serde(skip_serializing_if = "is_default")]
-    pub after: BTreeSet<Name>,
-    #[serde(skip_serializing_if = "is_default")]
-    pub memory: Memory,
-    #[serde(skip_serializing_if = "is_default")]
-    pub priority: Priority,
+/// Defines an entry with an optional key for each setting after its own keys. With `#[serde(flatten)]`, errors would
+/// lose their line numbers and the list of valid keys.
+macro_rules! entry {
+    (
+        ($(#[$comment:meta])* pub struct $Entry:ident { $($own_keys:tt)* })
+        $($(#[$attribute:meta])* $name:ident: $type:ty => $api:ident,)*
+    ) => {
+        $(#[$comment])*
+        #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+        #[serde(deny_unknown_fields, default)]
+        pub struct $Entry {
+            $($own_keys)*
+            $(#[serde(skip_serializing_if = "is_default")] pub $name: Option<<$type as InFile>::Value>,)*
+        }
+
+        impl $Entry {
+            pub fn stated(&self) -> StatedSettings {
+                StatedSettings { $($name: self.$name.clone().map(InFile::from_file),)* }
+            }
+
+            fn stating(self, stated: StatedSettings) -> Self {
+                Self { $($name: stated.$name.and_then(InFile::into_file),)* ..self }
+            }
+        }
+    };
 }
 
-fn is_initial(mode: &TemplateMode) -> bool {
-    *mode == TemplateMode::Initial
-}
-
-impl Default for Template {
-    fn default() -> Self {
-        Self::of_application(Application::default())
+settings_table!(entry!(
+    pub struct Template {
+        #[serde(skip_serializing_if = "is_default", deserialize_with = "super::description")]
+        pub description: String,
+        #[serde(skip_serializing_if = "is_default")]
+        pub mode: TemplateMode,
+        #[serde(skip_serializing_if = "is_default")]
+        pub vnic: BTreeMap<Name, Vnic>,
+        #[serde(skip_serializing_if = "is_default")]
+        pub vhba: BTreeMap<Name, Vhba>,
+        #[serde(skip_serializing_if = "is_default")]
+        pub mount: BTreeMap<Name, Mount>,
+        #[serde(skip_serializing_if = "is_default")]
+        pub service: Option<Name>,
+        #[serde(skip_serializing_if = "is_default")]
+        pub on_server_loss: OnServerLoss,
+        #[serde(skip_serializing_if = "is_default")]
+        pub spare_label: Labels,
+        #[serde(skip_serializing_if = "is_default")]
+        pub vm: bool,
     }
-}
+));
 
 impl Template {
     /// A copied template without adapters.
     pub fn of_application(application: Application) -> Self {
-        let Application { mounts, service, on_server_loss, spare_labels, vm, recovery } = application;
-        let Recovery {
-            on_failure,
-            max_restarts,
-            apart,
-            spare_old_server,
-            maintenance,
-            quorum_grace,
-            after,
-            memory,
-            priority,
-        } = recovery;
-        Self {
-            description: String::new(),
-            mode: TemplateMode::Initial,
-            vnic: BTreeMap::new(),
-            vhba: BTreeMap::new(),
-            mount: write_mounts(mounts),
-            service,
-            on_server_loss,
-            spare_label: spare_labels,
-            vm,
-            on_failure: Some(on_failure).filter(|action| !is_default(action)),
-            max_restarts: RestartLimit(max_restarts.unwrap_or_default()),
-            apart,
-            spare_old_server,
-            maintenance,
-            quorum_grace: quorum_grace.map(Grace),
-            after,
-            memory,
-            priority,
-        }
+        let Application { mounts, service, on_server_loss, spare_labels, vm, settings } = application;
+        let mount = write_mounts(mounts);
+        Self { mount, service, on_server_loss, spare_label: spare_labels, vm, ..Self::default() }
+            .stating(settings.stated())
+    }
+
+    /// A template inherits nothing, so a stated default such as `maintenance = false` is the same as an omitted key.
+    pub fn without_stated_defaults(self) -> Self {
+        let settings = self.stated().over(Settings::default());
+        self.stating(settings.stated())
     }
 
     pub fn application(&self) -> Application {
-        let Self {
-            description: _,
-            mode: _,
-            vnic: _,
-            vhba: _,
-            mount,
-            service,
-            on_server_loss,
-            spare_label,
-            vm,
-            on_failure,
-            max_restarts,
-            apart,
-            spare_old_server,
-            maintenance,
-            quorum_grace,
-            after,
-            memory,
-            priority,
-        } = self;
         Application {
-            mounts: read_mounts(mount),
-            service: service.clone(),
-            on_server_loss: *on_server_loss,
-            spare_labels: spare_label.clone(),
-            vm: *vm,
-            recovery: Recovery {
-                on_failure: on_failure.unwrap_or_default(),
-                max_restarts: max_restarts.get(),
-                apart: apart.clone(),
-                spare_old_server: *spare_old_server,
-                maintenance: *maintenance,
-                quorum_grace: quorum_grace.map(|Grace(grace)| grace),
-                after: after.clone(),
-                memory: *memory,
-                priority: *priority,
-            },
+            mounts: read_mounts(&self.mount),
+            service: self.service.clone(),
+            on_server_loss: self.on_server_loss,
+            spare_labels: self.spare_label.clone(),
+            vm: self.vm,
+            settings: self.stated().over(Settings::default()),
         }
     }
 
@@ -148,329 +96,97 @@ impl Template {
             TemplateMode::Initial => v1::TemplateMode::Initial,
             TemplateMode::Updating => v1::TemplateMode::Updating,
         };
-        let ApplicationFields {
-            mounts,
-            service,
-            on_server_loss,
-            spare_labels,
-            vm,
-            on_failure,
-            max_restarts,
-            apart,
-            spare_old_server,
-            maintenance,
-            quorum_grace,
-            after,
-            memory_bytes,
-            priority,
-        } = write_application(&self.application());
-        Ok(v1::Template {
-            name: String::new(),
+        let template = v1::Template {
             mode: mode.into(),
             vnics: messages("vnic", &self.vnic, Vnic::template)?,
             vhbas: messages("vhba", &self.vhba, Vhba::template)?,
-            mounts,
-            service,
-            on_server_loss,
-            spare_labels,
-            vm,
-            on_failure,
-            max_restarts,
-            apart,
-            spare_old_server,
-            maintenance,
-            quorum_grace,
-            after,
-            memory_bytes,
-            priority,
-            etag: String::new(),
-            create_time: None,
-            update_time: None,
             description: self.description.clone(),
-        })
+            ..Default::default()
+        };
+        Ok(template.with_application(write_application(&self.application())))
     }
 
     pub fn describe(template: &v1::Template) -> Result<Self, Failure> {
-        let v1::Template {
-            name: _,
-            mode: _,
-            vnics,
-            vhbas,
-            mounts,
-            service,
-            on_server_loss,
-            spare_labels,
-            vm,
-            on_failure,
-            max_restarts,
-            apart,
-            spare_old_server,
-            maintenance,
-            quorum_grace,
-            after,
-            memory_bytes,
-            priority,
-            etag: _,
-            create_time: _,
-            update_time: _,
-            description,
-        } = template.clone();
         let mode = match template.mode() {
             v1::TemplateMode::Unspecified | v1::TemplateMode::Initial => TemplateMode::Initial,
             v1::TemplateMode::Updating => TemplateMode::Updating,
         };
-        let fields = ApplicationFields {
-            mounts,
-            service,
-            on_server_loss,
-            spare_labels,
-            vm,
-            on_failure,
-            max_restarts,
-            apart,
-            spare_old_server,
-            maintenance,
-            quorum_grace,
-            after,
-            memory_bytes,
-            priority,
-        };
         Ok(Self {
-            description,
+            description: template.description.clone(),
             mode,
-            vnic: each(&vnics, |(name, it)| Ok((read(name)?, Vnic::describe_template(it)?)))?,
-            vhba: each(&vhbas, |(name, it)| Ok((read(name)?, Vhba::describe_template(it)?)))?,
-            ..Self::of_application(application::describe(fields)?)
+            vnic: each(&template.vnics, |(name, vnic)| Ok((read(name)?, Vnic::describe_template(vnic)?)))?,
+            vhba: each(&template.vhbas, |(name, vhba)| Ok((read(name)?, Vhba::describe_template(vhba)?)))?,
+            ..Self::of_application(application::describe(template)?)
         })
     }
 }
 
-/// A new profile gets the adapters listed here, or those of its template if both lists are `None`.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields, default)]
-pub struct Profile {
-    #[serde(skip_serializing_if = "is_default", deserialize_with = "super::description")]
-    pub description: String,
-    #[serde(skip_serializing_if = "is_default")]
-    pub template: Option<Name>,
-    /// The server for a profile that is not deployed. It is not exported.
-    #[serde(skip_serializing_if = "is_default")]
-    pub deploy_to: Option<Name>,
-    #[serde(skip_serializing_if = "is_default")]
-    pub vnic: Option<BTreeMap<Name, Vnic>>,
-    #[serde(skip_serializing_if = "is_default")]
-    pub vhba: Option<BTreeMap<Name, Vhba>>,
-    #[serde(skip_serializing_if = "is_default")]
-    pub mount: BTreeMap<Name, Mount>,
-    #[serde(skip_serializing_if = "is_default")]
-    pub service: Option<Name>,
-    #[serde(skip_serializing_if = "is_default")]
-    pub on_server_loss: Option<OnServerLoss>,
-    #[serde(skip_serializing_if = "is_default")]
-    pub spare_label: Labels,
-    #[serde(skip_serializing_if = "is_default")]
-    pub vm: bool,
-    #[serde(skip_serializing_if = "is_default")]
-    pub on_failure: Option<OnFailure>,
-    #[serde(skip_serializing_if = "is_default")]
-    pub max_restarts: Option<RestartLimit>,
-    #[serde(skip_serializing_if = "is_default")]
-    pub apart: Option<Name>,
-    #[serde(skip_serializing_if = "is_default")]
-    pub spare_old_server: Option<bool>,
-    #[serde(skip_serializing_if = "is_default")]
-    pub maintenance: Option<bool>,
-    #[serde(skip_serializing_if = "is_default")]
-    pub quorum_grace: Option<Grace>,
-    #[serde(skip_serializing_if = "is_default")]
-    pub after: BTreeSet<Name>,
-    #[serde(skip_serializing_if = "is_default")]
-    pub memory: Option<Memory>,
-    #[serde(skip_serializing_if = "is_default")]
-    pub priority: Option<Priority>,
-}
+settings_table!(entry!(
+    /// A new profile gets the adapters listed here, or those of its template if both lists are `None`.
+    pub struct Profile {
+        #[serde(skip_serializing_if = "is_default", deserialize_with = "super::description")]
+        pub description: String,
+        #[serde(skip_serializing_if = "is_default")]
+        pub template: Option<Name>,
+        /// The server for a profile that is not deployed. It is not exported.
+        #[serde(skip_serializing_if = "is_default")]
+        pub deploy_to: Option<Name>,
+        #[serde(skip_serializing_if = "is_default")]
+        pub vnic: Option<BTreeMap<Name, Vnic>>,
+        #[serde(skip_serializing_if = "is_default")]
+        pub vhba: Option<BTreeMap<Name, Vhba>>,
+        #[serde(skip_serializing_if = "is_default")]
+        pub mount: BTreeMap<Name, Mount>,
+        #[serde(skip_serializing_if = "is_default")]
+        pub service: Option<Name>,
+        #[serde(skip_serializing_if = "is_default")]
+        pub on_server_loss: Option<OnServerLoss>,
+        #[serde(skip_serializing_if = "is_default")]
+        pub spare_label: Labels,
+        #[serde(skip_serializing_if = "is_default")]
+        pub vm: bool,
+    }
+));
 
 impl Profile {
     pub fn application(&self) -> Application {
-        let Self {
-            deploy_to: _,
-            description: _,
-            template: _,
-            vnic: _,
-            vhba: _,
-            mount,
-            service,
-            on_server_loss,
-            spare_label,
-            vm,
-            on_failure,
-            max_restarts,
-            apart,
-            spare_old_server,
-            maintenance,
-            quorum_grace,
-            after,
-            memory,
-            priority,
-        } = self;
         Application {
-            mounts: read_mounts(mount),
-            service: service.clone(),
-            on_server_loss: on_server_loss.unwrap_or_default(),
-            spare_labels: spare_label.clone(),
-            vm: *vm,
-            recovery: Recovery {
-                on_failure: on_failure.unwrap_or_default(),
-                max_restarts: max_restarts.and_then(RestartLimit::get),
-                apart: apart.clone(),
-                spare_old_server: spare_old_server.unwrap_or_default(),
-                maintenance: maintenance.unwrap_or_default(),
-                quorum_grace: quorum_grace.map(|Grace(grace)| grace),
-                after: after.clone(),
-                memory: memory.unwrap_or_default(),
-                priority: priority.unwrap_or_default(),
-            },
+            mounts: read_mounts(&self.mount),
+            service: self.service.clone(),
+            on_server_loss: self.on_server_loss.unwrap_or_default(),
+            spare_labels: self.spare_label.clone(),
+            vm: self.vm,
+            settings: self.stated().over(Settings::default()),
         }
     }
 
     pub fn with_application(self, application: Application) -> Self {
-        let Application { mounts, service, on_server_loss, spare_labels, vm, recovery } = application;
-        let Recovery {
-            on_failure,
-            max_restarts,
-            apart,
-            spare_old_server,
-            maintenance,
-            quorum_grace,
-            after,
-            memory,
-            priority,
-        } = recovery;
-        Self {
-            deploy_to: self.deploy_to,
-            description: self.description,
-            template: self.template,
-            vnic: self.vnic,
-            vhba: self.vhba,
-            mount: write_mounts(mounts),
-            service,
-            on_server_loss: Some(on_server_loss).filter(|it| !is_default(it)),
-            spare_label: spare_labels,
-            vm,
-            on_failure: Some(on_failure).filter(|action| !is_default(action)),
-            max_restarts: max_restarts.map(RestartLimit),
-            apart,
-            spare_old_server: spare_old_server.then_some(true),
-            maintenance: maintenance.then_some(true),
-            quorum_grace: quorum_grace.map(Grace),
-            after,
-            memory: Some(memory).filter(|memory| !memory.is_none()),
-            priority: Some(priority).filter(|priority| !priority.is_normal()),
-        }
+        let Application { mounts, service, on_server_loss, spare_labels, vm, settings } = application;
+        let mount = write_mounts(mounts);
+        let on_server_loss = Some(on_server_loss).filter(|action| !is_default(action));
+        Self { mount, service, on_server_loss, spare_label: spare_labels, vm, ..self }.stating(settings.stated())
     }
 
     pub fn message(&self) -> Result<v1::Profile, String> {
-        let ApplicationFields {
-            mounts,
-            service,
-            on_server_loss,
-            spare_labels,
-            vm,
-            on_failure,
-            max_restarts,
-            apart,
-            spare_old_server,
-            maintenance,
-            quorum_grace,
-            after,
-            memory_bytes,
-            priority,
-        } = write_application(&self.application());
-        Ok(v1::Profile {
-            name: String::new(),
-            local_name: String::new(),
+        let profile = v1::Profile {
             template: reference(ResourceKind::Template, self.template.as_ref()),
             vnics: messages("vnic", self.vnic.iter().flatten(), Vnic::message)?,
             vhbas: messages("vhba", self.vhba.iter().flatten(), Vhba::message)?,
-            mounts,
-            service,
-            on_server_loss,
-            spare_labels,
-            vm,
-            on_failure,
-            max_restarts,
-            apart,
-            spare_old_server,
-            maintenance,
-            quorum_grace,
-            after,
-            memory_bytes,
-            priority,
-            stopped: false,
-            binding: None,
-            application: None,
-            last_move: None,
-            etag: String::new(),
-            create_time: None,
-            update_time: None,
             description: self.description.clone(),
-            outage: None,
-        })
+            ..Default::default()
+        };
+        Ok(profile.with_application(write_application(&self.application())))
     }
 
     pub fn describe(profile: &v1::Profile, pools: &BTreeMap<Name, Pool>) -> Result<Self, Failure> {
-        let v1::Profile {
-            local_name: _,
-            name: _,
-            template,
-            vnics,
-            vhbas,
-            mounts,
-            service,
-            on_server_loss,
-            spare_labels,
-            vm,
-            on_failure,
-            max_restarts,
-            apart,
-            spare_old_server,
-            maintenance,
-            quorum_grace,
-            after,
-            memory_bytes,
-            priority,
-            stopped: _,
-            binding: _,
-            application: _,
-            last_move: _,
-            etag: _,
-            create_time: _,
-            update_time: _,
-            description,
-            outage: _,
-        } = profile.clone();
-        let fields = ApplicationFields {
-            mounts,
-            service,
-            on_server_loss,
-            spare_labels,
-            vm,
-            on_failure,
-            max_restarts,
-            apart,
-            spare_old_server,
-            maintenance,
-            quorum_grace,
-            after,
-            memory_bytes,
-            priority,
+        let entry = Self {
+            description: profile.description.clone(),
+            template: own_or_none(&profile.template)?,
+            vnic: Some(each(&profile.vnics, |(name, vnic)| Ok((read(name)?, Vnic::describe(vnic, pools)?)))?),
+            vhba: Some(each(&profile.vhbas, |(name, vhba)| Ok((read(name)?, Vhba::describe(vhba, pools)?)))?),
+            ..Self::default()
         };
-        let mut entry = Self::default().with_application(application::describe(fields)?);
-        entry.description = description;
-        entry.template = own_or_none(&template)?;
-        entry.vnic = Some(each(&vnics, |(name, it)| Ok((read(name)?, Vnic::describe(it, pools)?)))?);
-        entry.vhba = Some(each(&vhbas, |(name, it)| Ok((read(name)?, Vhba::describe(it, pools)?)))?);
-        Ok(entry)
+        Ok(entry.with_application(application::describe(profile)?))
     }
 }
 

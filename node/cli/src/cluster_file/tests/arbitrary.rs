@@ -6,7 +6,7 @@ use proptest::collection::{btree_map, btree_set, vec};
 use proptest::option::of;
 use proptest::prelude::*;
 use twinrail_proto::domain::{
-    Application, LunNumber, MacAddress, Mount, Mtu, Name, OnFailure, OnServerLoss, Recovery, SanFence, TemplateMode,
+    Application, LunNumber, MacAddress, Mount, Mtu, Name, OnFailure, OnServerLoss, SanFence, Settings, TemplateMode,
     VlanId, Wwn,
 };
 
@@ -76,18 +76,18 @@ fn access_list() -> impl Strategy<Value = AccessList> {
     vec(rule, 0..3).prop_map(|rule| AccessList { rule, description: String::new() })
 }
 
-fn recovery() -> impl Strategy<Value = Recovery> {
+fn settings() -> impl Strategy<Value = Settings> {
     let on_failure = prop_oneof![Just(OnFailure::Nothing), Just(OnFailure::Restart), Just(OnFailure::Move)];
     let parts = (on_failure, of(1u32..=100), of(name()), any::<bool>(), any::<bool>(), of(0u32..=1_000_000));
     (parts, btree_set(name(), 0..3), 0u64..5_000, 0usize..3).prop_map(
         |((on_failure, max_restarts, apart, spare_old_server, maintenance, grace), after, mebibytes, priority)| {
-            Recovery {
+            Settings {
                 memory: (mebibytes << 20).try_into().unwrap(),
                 priority: twinrail_proto::domain::Priority::ALL[priority],
                 after,
                 quorum_grace: grace.map(|seconds| seconds.try_into().unwrap()),
                 on_failure,
-                max_restarts,
+                max_restarts: twinrail_proto::domain::RestartLimit(max_restarts),
                 apart,
                 spare_old_server,
                 maintenance,
@@ -107,15 +107,15 @@ fn application() -> impl Strategy<Value = Profile> {
     });
     let on_loss = prop_oneof![Just(OnServerLoss::Stay), Just(OnServerLoss::Spare)];
     let labels = btree_map("[a-zA-Z0-9._-]{1,5}", "[a-z0-9.]{1,5}", 0..3);
-    (btree_map(name(), mount, 0..3), of(name()), on_loss, labels, any::<bool>(), recovery()).prop_map(
-        |(mounts, service, on_server_loss, spare_labels, vm, recovery)| {
+    (btree_map(name(), mount, 0..3), of(name()), on_loss, labels, any::<bool>(), settings()).prop_map(
+        |(mounts, service, on_server_loss, spare_labels, vm, settings)| {
             Profile::default().with_application(Application {
                 mounts,
                 service,
                 on_server_loss,
                 spare_labels,
                 vm,
-                recovery,
+                settings,
             })
         },
     )
@@ -282,8 +282,8 @@ pub fn applications() -> impl Strategy<Value = ClusterFile> {
             let address = Some([format!("10.0.0.{host}/24").parse().unwrap()].into());
             let vnic = Some([("eth0".parse().unwrap(), Vnic { mac, address, device_name, ..Default::default() })].into());
             // Later profiles, so that the order of the file is the wrong one.
-            let later = (number + 1..count).take(profile.after.len());
-            let after = later.flat_map(|number| format!("p{number}").parse()).collect();
+            let later = (number + 1..count).take(profile.after.iter().flatten().count());
+            let after = Some(later.map(|number| format!("p{number}").parse().unwrap()).collect());
             let profile = Profile { template: "t".parse().ok(), vnic, mount: BTreeMap::new(), after, ..profile };
             file.profile.insert(format!("p{number}").parse().unwrap(), profile);
         }

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use twinrail_proto::domain::{Application, HostAddress, MacAddress, Name, Wwn};
-use twinrail_proto::grpc::convert::{Problems, vhba_like, vnic_like, write_application};
+use twinrail_proto::grpc::convert::{HasApplication, Problems, vhba_like, vnic_like, write_application};
 use twinrail_proto::grpc::update::Scope;
 use twinrail_proto::grpc::v1;
 
@@ -11,7 +11,6 @@ use crate::cluster_file::calls::Call;
 use crate::cluster_file::entries::{Pool, Profile, Template};
 use crate::cluster_file::present::Present;
 use crate::cluster_file::step::Step;
-use crate::commands::HasApplication;
 use crate::text::short;
 
 pub struct Fake {

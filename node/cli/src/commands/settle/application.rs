@@ -7,7 +7,7 @@ use twinrail_proto::grpc::v1;
 use super::{Goal, Progress};
 use crate::commands::application::{current_step, state_text};
 use crate::commands::profile_move::{is_automatic, is_unfinished};
-use crate::commands::recovery::restart_limit;
+use crate::commands::settings::restart_limit;
 use crate::text::short;
 
 /// When the profile's `last_move` began, if that record is older than the release that was just requested. A pending

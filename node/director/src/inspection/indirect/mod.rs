@@ -209,7 +209,7 @@ fn lost_grace(state: &State, operation: &Operation) -> Option<Disruption> {
 }
 
 fn forgoes_grace(application: &Application, cluster: ClusterGrace) -> bool {
-    application.recovery.quorum_grace.is_none() && application.quorum_grace(cluster) < cluster.grace
+    application.settings.quorum_grace.is_none() && application.quorum_grace(cluster) < cluster.grace
 }
 
 fn without_grace(kind: ResourceKind, name: &Name, grace: QuorumGrace) -> Disruption {

@@ -46,7 +46,7 @@ impl RoomCheck {
     }
 
     pub fn run(self, core: &Core, applied: &Applied) -> Vec<Disruption> {
-        let has_size = |profile: &Profile| !profile.application.recovery.memory.is_none();
+        let has_size = |profile: &Profile| !profile.application.settings.memory.is_none();
         let is_sized = |resource: &Resource| matches!(resource, Resource::Profile(profile) if has_size(profile));
         if self.before.is_none() && !applied.events.iter().flat_map(|event| &event.resource).any(is_sized) {
             return Vec::new();

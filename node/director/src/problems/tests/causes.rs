@@ -249,7 +249,7 @@ fn a_profile_that_waits_is_listed_with_the_problem_of_its_dependency() {
     deploy(&mut state, "c", 3);
     for (profile, dependency) in [("b", "a"), ("c", "b")] {
         let mut application = state.profiles()[&name(profile)].value.application.clone();
-        application.recovery.after.insert(name(dependency));
+        application.settings.after.insert(name(dependency));
         let description = Default::default();
         apply(&mut state, Operation::UpdateProfile { name: name(profile), application, if_match: None, description });
     }

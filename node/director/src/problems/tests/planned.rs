@@ -27,7 +27,7 @@ fn request(state: &State, words: &str) -> Operation {
         },
         "maintain" => {
             let mut application = state.profiles()[&subject].value.application.clone();
-            application.recovery.maintenance = true;
+            application.settings.maintenance = true;
             Operation::UpdateProfile { name: subject, application, if_match, description: Default::default() }
         }
         _ => unreachable!("{words}"),

@@ -1,16 +1,17 @@
-//! The recovery settings that profiles and templates share: their options and their display.
+//! The options for the table of settings that profiles and templates share, and the display of those settings.
 
-use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, ValueEnum};
-use twinrail_proto::domain::{DEFAULT_RESTARTS, MAX_RESTARTS, Memory, Name, QuorumGrace};
-use twinrail_proto::grpc::convert::{ApplicationFields, write_grace};
+use twinrail_proto::domain::{
+    self, DEFAULT_RESTARTS, MAX_RESTARTS, Memory, Name, QuorumGrace, RestartLimit, StatedSettings,
+};
+use twinrail_proto::grpc::convert::ApplicationFields;
 use twinrail_proto::grpc::v1;
 
 use super::grace;
 use crate::text::time;
 
 #[derive(Args, Clone, Debug)]
-pub struct RecoveryOptions {
+pub struct SettingOptions {
     /// What happens when the service exits, fails its check or does not start [default for a new profile or template:
     /// restart]
     ///
@@ -23,8 +24,8 @@ pub struct RecoveryOptions {
     #[arg(long, value_name = "NUMBER", value_parser = clap::value_parser!(u32).range(..=i64::from(MAX_RESTARTS)))]
     max_restarts: Option<u32>,
     /// Group whose profiles belong on different servers. Automatic moves and evacuations keep them apart.
-    #[arg(long, value_name = "GROUP", value_parser = NonEmptyStringValueParser::new())]
-    apart: Option<String>,
+    #[arg(long, value_name = "GROUP")]
+    apart: Option<Name>,
     /// Leave the --apart group.
     #[arg(long, conflicts_with = "apart")]
     no_apart: bool,
@@ -53,7 +54,7 @@ pub struct RecoveryOptions {
     ///
     /// While one of them is not running, the service is not started, and its failures use no restart and cause no move.
     #[arg(long, value_name = "PROFILES", value_delimiter = ',', value_parser = dependency)]
-    after: Vec<String>,
+    after: Vec<Dependency>,
     /// Memory that the profile needs on a server, such as 48GiB, or 0 for none.
     ///
     /// The cluster chooses only servers that have this much left. It does not limit what the service uses.
@@ -85,69 +86,48 @@ enum OnFailure {
 const NONE: &str = "none";
 const PROFILES: &str = "profiles/";
 
-fn dependency(text: &str) -> Result<String, String> {
+/// A value of `--after`. `None` stands for [`NONE`].
+#[derive(Clone, Debug)]
+struct Dependency(Option<Name>);
+
+fn dependency(text: &str) -> Result<Dependency, String> {
     let text = text.trim();
-    if text == NONE {
-        return Ok(NONE.to_owned());
-    }
-    let name = Name::new(text.strip_prefix(PROFILES).unwrap_or(text)).map_err(|error| error.to_string())?;
-    Ok(format!("{PROFILES}{name}"))
+    let name = (text != NONE).then(|| Name::new(text.strip_prefix(PROFILES).unwrap_or(text)));
+    name.transpose().map(Dependency).map_err(|error| error.to_string())
 }
 
-impl RecoveryOptions {
-    /// Sets the given fields and keeps the others.
-    pub fn apply_to(&self, fields: &mut ApplicationFields) {
-        fields.on_failure = match self.on_failure {
-            Some(OnFailure::Nothing) => v1::OnFailure::Nothing.into(),
-            Some(OnFailure::Restart) => v1::OnFailure::Restart.into(),
-            Some(OnFailure::Move) => v1::OnFailure::Move.into(),
-            None => fields.on_failure,
-        };
-        fields.max_restarts = self.max_restarts.unwrap_or(fields.max_restarts);
-        if self.no_apart || self.apart.is_some() {
-            fields.apart = self.apart.clone().unwrap_or_default();
+impl SettingOptions {
+    pub fn stated(&self) -> StatedSettings {
+        StatedSettings {
+            on_failure: self.on_failure.map(|action| match action {
+                OnFailure::Nothing => domain::OnFailure::Nothing,
+                OnFailure::Restart => domain::OnFailure::Restart,
+                OnFailure::Move => domain::OnFailure::Move,
+            }),
+            max_restarts: self.max_restarts.map(|limit| RestartLimit((limit > 0).then_some(limit))),
+            apart: set_or_cleared(self.apart.clone(), self.no_apart),
+            spare_old_server: switched(self.spare_old_server, self.no_spare_old_server),
+            maintenance: switched(self.maintenance, self.no_maintenance),
+            quorum_grace: set_or_cleared(self.quorum_grace, self.default_quorum_grace),
+            after: (!self.after.is_empty()).then(|| self.after.iter().filter_map(|name| name.0.clone()).collect()),
+            memory: self.memory,
+            priority: self.priority.map(|priority| match priority {
+                Priority::High => domain::Priority::High,
+                Priority::Normal => domain::Priority::Normal,
+                Priority::Low => domain::Priority::Low,
+            }),
         }
-        fields.spare_old_server = (fields.spare_old_server || self.spare_old_server) && !self.no_spare_old_server;
-        fields.maintenance = (fields.maintenance || self.maintenance) && !self.no_maintenance;
-        if self.default_quorum_grace || self.quorum_grace.is_some() {
-            fields.quorum_grace = self.quorum_grace.map(write_grace);
-        }
-        if !self.after.is_empty() {
-            fields.after = self.after.iter().filter(|name| *name != NONE).cloned().collect();
-        }
-        fields.memory_bytes = self.memory.map_or(fields.memory_bytes, Memory::bytes);
-        fields.priority = match self.priority {
-            Some(Priority::High) => v1::ProfilePriority::High.into(),
-            Some(Priority::Normal) => v1::ProfilePriority::Unspecified.into(),
-            Some(Priority::Low) => v1::ProfilePriority::Low.into(),
-            None => fields.priority,
-        };
-    }
-
-    pub fn removes_settings(&self) -> bool {
-        self.on_failure == Some(OnFailure::Nothing)
-            || self.max_restarts == Some(0)
-            || self.no_apart
-            || self.no_spare_old_server
-            || self.no_maintenance
-            || self.default_quorum_grace
-            || self.after.iter().any(|name| name == NONE)
-            || self.memory == Some(Memory::NONE)
-            || self.priority == Some(Priority::Normal)
     }
 }
 
-/// Whether the profile has a value for each recovery setting of the template.
-pub fn has_all_settings(profile: &v1::Profile, template: &v1::Template) -> bool {
-    (restarts(profile.on_failure()) || !restarts(template.on_failure()))
-        && (profile.max_restarts > 0 || template.max_restarts == 0)
-        && (!profile.apart.is_empty() || template.apart.is_empty())
-        && (profile.spare_old_server || !template.spare_old_server)
-        && (profile.maintenance || !template.maintenance)
-        && (profile.quorum_grace.is_some() || template.quorum_grace.is_none())
-        && template.after.iter().all(|name| profile.after.contains(name))
-        && (profile.memory_bytes > 0 || template.memory_bytes == 0)
-        && (unusual_priority(profile.priority).is_some() || unusual_priority(template.priority).is_none())
+/// What a pair such as `--maintenance` and `--no-maintenance` states.
+fn switched(on: bool, off: bool) -> Option<bool> {
+    (on || off).then_some(on)
+}
+
+/// What a pair such as `--apart GROUP` and `--no-apart` states.
+fn set_or_cleared<T>(value: Option<T>, is_cleared: bool) -> Option<Option<T>> {
+    (is_cleared || value.is_some()).then_some(value)
 }
 
 fn unusual_priority(priority: i32) -> Option<&'static str> {
@@ -232,8 +212,10 @@ fn check_text(check: &v1::ServiceCheck) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::super::application::HasApplication;
+    use twinrail_proto::grpc::convert::HasApplication;
+
     use super::super::application::tests::options;
+    use super::super::profile_edit::has_all_settings;
     use super::*;
 
     const ALL: &str = "--on-failure move --max-restarts 5 --apart db --spare-old-server --maintenance --after a,b \
