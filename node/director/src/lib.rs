@@ -1,85 +1,54 @@
 //! A director: Raft voter, API server, datapath.
 //!
-//! ```text
-//!   run ──▶ assembly   opens the machine's disk, sockets and threads; builds a director on them, runs it, stops it in order
-//!   core               the handles that all parts share
-//!   control            drives the control core, which makes the decisions: start reading at `control::driver`
+//! The directories are layers. Each uses only those below it, and a test holds that.
 //!
-//!   access             who gets in: the CA, listeners, tokens
-//!   api                the public gRPC services
-//!   bootstrap          creates a cluster, and registers each new director
-//!   recovery           backups; recovers, restores or rejoins a cluster
-//!   raft               consensus: the network, elections, voters
-//!   calls              the API's calls, on their way to the leader
-//!   inspection         what a change would disrupt; releases that wait until they are safe
-//!   placement          watches ports, commits plans
-//!   network            problems of rails and LAN ports, for the operator
-//!   monitor            keeps the list of problems, and follows tasks
-//!   problems           the decisions of `monitor`, without I/O
-//!   webhook            sends notifications
-//!   rolling_upgrade    restarts the directors, one at a time
-//!   serving            tables and leases for the datapath
-//!   servers            the agents' streams
-//!   traffic            current rates and bottlenecks
-//!   vhba               disks: logins at SANs, their fences, and the commands of the servers
+//! ```text
+//!   process      opens the machine's disk, sockets and threads, starts all tasks, and stops them in order
+//!   api          the public gRPC services, and the rolling upgrade that is built on their answers
+//!   monitoring   keeps the list of problems, follows tasks, and exports metrics and notifications
+//!   control      drives the control core, and checks changes against the servers: start reading at `control::driver`
+//!   serving      the adapters: tables for the datapath, the agents' streams, uplinks, traffic
+//!   cluster      calls on their way to the leader; bootstrap, recovery, trust and upgrades; `Core`, which has all handles
+//!   raft         `Consensus`: Raft's network, elections, voters, proposals
+//!   reports      `Reports`: what agents and directors have reported, and the queries of it
+//!   machine      what needs no cluster: keys and listeners, the frame path, the vHBA threads, the control core's handle
 //! ```
+//!
+//! The decisions are in other crates, without I/O: `twinrail_control` acts, and `twinrail_status` judges.
 //!
 //! Entry points return a boxed future. Otherwise the calling crate would compile the whole future again.
 
-mod access;
 mod api;
-mod assembly;
-mod bootstrap;
-mod bulk;
-mod calls;
+mod cluster;
 mod control;
-mod core;
-mod error;
-mod health;
-mod inspection;
-mod metrics;
-mod monitor;
-mod network;
-mod placement;
-mod problems;
-mod quality;
+mod machine;
+mod monitoring;
+mod process;
 mod raft;
-mod recovery;
-mod restart;
-mod rolling_upgrade;
-mod run;
-mod servers;
+mod reports;
 mod serving;
-mod status;
-mod traffic;
-mod upgrade;
-mod vhba;
-mod webhook;
 
-pub use access::caller::{Caller, Certified, Proof};
-pub use access::permission::Permission;
-pub use access::probe::director_with_another_ca;
-pub use access::security::{Refusal, Security};
-pub use assembly::{Director, Environment};
-pub use calls::cluster::{Cluster, StateRef};
-pub use calls::feed::Changes;
-pub use calls::leader::digest;
-pub use calls::message::{CallError, Intent, LeaderRequest, WatchError, new_request_id};
-pub use error::DirectorError;
-pub use inspection::{Checked, GuardError};
-pub(crate) use monitor::tasks::adapters_at;
-pub use raft::RaftSettings;
-pub use raft::peers::Vote;
-pub use recovery::backup::{TakeError, back_up};
-pub use recovery::ca_file::CaFile;
-pub use recovery::membership::{Membership, membership};
-pub use recovery::recover::{Consent, RecoverError, recover, restore};
-pub use recovery::report::Report;
-pub use run::run;
-pub use servers::devices::missing_luns;
-pub use servers::hub::VhbaReport;
-pub(crate) use servers::lun_rules::write_refusal;
-pub use serving::frame_path::FramePath;
-pub use status::{AdapterCounts, ClusterStatus, DirectorStatus, PathStatus, UplinkStatus};
-pub(crate) use traffic::history::Subject as HistorySubject;
-pub use vhba::{Vhbas, guard_ports};
+pub use crate::cluster::calls::cluster::{Cluster, StateRef};
+pub use crate::cluster::calls::feed::Changes;
+pub use crate::cluster::calls::leader::digest;
+pub use crate::cluster::error::DirectorError;
+pub use crate::cluster::recovery::backup::{TakeError, back_up};
+pub use crate::cluster::recovery::ca_file::CaFile;
+pub use crate::cluster::recovery::membership::{Membership, membership};
+pub use crate::cluster::recovery::recover::{Consent, RecoverError, recover, restore};
+pub use crate::cluster::recovery::report::Report;
+pub use crate::cluster::status::{AdapterCounts, ClusterStatus, DirectorStatus, PathStatus, UplinkStatus};
+pub use crate::control::inspection::{Checked, GuardError};
+pub use crate::machine::access::caller::{Caller, Certified, Proof};
+pub use crate::machine::access::permission::Permission;
+pub use crate::machine::access::probe::director_with_another_ca;
+pub use crate::machine::access::security::{Refusal, Security};
+pub use crate::machine::frame_path::FramePath;
+pub use crate::machine::vhba::{Vhbas, guard_ports};
+pub use crate::process::assembly::{Director, Environment};
+pub use crate::process::run::run;
+pub use crate::raft::RaftSettings;
+pub use crate::raft::calls::{CallError, Intent, LeaderRequest, WatchError, new_request_id};
+pub use crate::raft::peers::Vote;
+pub use crate::reports::agents::VhbaReport;
+pub use crate::reports::profiles::missing_luns;

@@ -20,7 +20,8 @@ use super::page::{Page, Pager};
 use super::resource::{Changed, checked, event_of, not_found};
 use super::update::Update;
 use super::{Api, status};
-use crate::{CallError, Intent};
+use crate::raft::calls::CallError;
+use crate::raft::calls::Intent;
 
 /// What stands for all profiles in a list (AIP-159).
 const ALL_PROFILES: &str = "profiles/-";

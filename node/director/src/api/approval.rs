@@ -9,7 +9,8 @@ use twinrail_raft_store::state::Operation;
 use super::call::ChangeHead;
 use super::resource::checked;
 use super::{Api, status};
-use crate::{CallError, Intent};
+use crate::raft::calls::CallError;
+use crate::raft::calls::Intent;
 
 impl Api {
     pub(super) async fn approve(

@@ -8,7 +8,7 @@ use twinrail_raft_store::state::{CaChange, Operation, State};
 
 use super::call::Head;
 use super::{Api, status};
-use crate::Intent;
+use crate::raft::calls::Intent;
 
 impl Api {
     pub(crate) async fn request_ca_rotation(

@@ -13,8 +13,16 @@ use twinrail_raft_store::state::{Applied, Change, Effect, RequestId, State};
 
 use super::gate::Admitted;
 use super::{Api, status};
-use crate::problems::tasks::{task_at, task_name};
-use crate::{Caller, Checked, GuardError, Intent, LeaderRequest, Permission, StateRef, digest, new_request_id};
+use crate::cluster::calls::cluster::StateRef;
+use crate::cluster::calls::leader::digest;
+use crate::control::inspection::Checked;
+use crate::control::inspection::GuardError;
+use crate::machine::access::caller::Caller;
+use crate::machine::access::permission::Permission;
+use crate::raft::calls::Intent;
+use crate::raft::calls::LeaderRequest;
+use crate::raft::calls::new_request_id;
+use twinrail_status::tasks::{task_at, task_name};
 
 /// The default deadline of a call, which is longer than an election.
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(10);

@@ -15,7 +15,9 @@ use twinrail_storage::san::iscsi::initiator_name;
 use super::Api;
 use super::bandwidth::guarantee_problem;
 use super::call::Head;
-use crate::{VhbaReport, missing_luns, write_refusal};
+use crate::reports::agents::VhbaReport;
+use crate::reports::profiles::missing_luns;
+use crate::serving::servers::lun_rules::write_refusal;
 
 impl Api {
     /// Of an adapter of this profile.

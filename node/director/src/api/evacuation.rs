@@ -12,8 +12,10 @@ use twinrail_raft_store::state::{Operation, Rejection, State, TaskChange};
 use super::call::ChangeHead;
 use super::resource::checked;
 use super::{Api, status};
-use crate::problems::tasks::{parse_task_name, task_at};
-use crate::{CallError, Checked, Intent};
+use crate::control::inspection::Checked;
+use crate::raft::calls::CallError;
+use crate::raft::calls::Intent;
+use twinrail_status::tasks::{parse_task_name, task_at};
 
 /// The suffixes of the request IDs of a call's other changes. They are no profile's names.
 const TASK_PART: &str = "*";

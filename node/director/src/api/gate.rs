@@ -13,7 +13,12 @@ use twinrail_security::{Authority, Kind, SessionToken, api_token, now};
 
 use super::permissions::{Need, need};
 use super::status;
-use crate::{Caller, Certified, Cluster, Permission, Proof, Refusal};
+use crate::cluster::calls::cluster::Cluster;
+use crate::machine::access::caller::Caller;
+use crate::machine::access::caller::Certified;
+use crate::machine::access::caller::Proof;
+use crate::machine::access::permission::Permission;
+use crate::machine::access::security::Refusal;
 
 /// A refused user may have been created or changed a moment ago, at another director.
 const CATCHES_UP_WITHIN: Duration = Duration::from_secs(1);

@@ -9,7 +9,8 @@ use twinrail_raft_store::state::{Operation, State};
 use super::call::ChangeHead;
 use super::resource::addressed;
 use super::{Api, status};
-use crate::{CallError, Intent};
+use crate::raft::calls::CallError;
+use crate::raft::calls::Intent;
 
 const MOST_NAMED: usize = 20;
 

@@ -11,7 +11,7 @@ use super::Api;
 use super::call::Head;
 use super::evacuation::require_server;
 use super::resource::{checked, not_found};
-use crate::problems::observed::printable;
+use twinrail_status::observed::printable;
 
 const DEFAULT_ENTRIES: u32 = 100;
 const MAX_ENTRIES: u32 = 1_000;

@@ -42,6 +42,7 @@ mod evacuation;
 mod event;
 mod gate;
 mod grace;
+pub mod health;
 mod host_names;
 mod input;
 mod json;
@@ -52,6 +53,7 @@ mod page;
 mod permissions;
 mod pool;
 mod resource;
+pub mod rolling_upgrade;
 mod service;
 mod spares;
 mod status;
@@ -68,7 +70,7 @@ use tonic::service::Routes;
 use tonic_health::server::{HealthReporter, health_reporter};
 use twinrail_proto::grpc::{FILE_DESCRIPTOR_SET, v1};
 
-use crate::Cluster;
+use crate::cluster::calls::cluster::Cluster;
 
 /// The name under which `grpc.health.v1` says whether this director may carry adapters (its lease lives). The empty name
 /// says whether the API answers.
@@ -120,7 +122,7 @@ pub fn router(cluster: Cluster, metrics: MethodRouter) -> (Routes, HealthReporte
         .layer(from_fn(json::transcode))
         .layer(gate)
         .layer(from_fn(json::accept))
-        .route(crate::metrics::PATH, metrics)
+        .route(crate::monitoring::metrics::PATH, metrics)
         .route("/openapi.json", get(json::openapi))
         .route("/healthz", get("ok\n"))
         .route("/readyz", get(move || std::future::ready(readiness(&cluster))));

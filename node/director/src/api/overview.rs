@@ -10,7 +10,12 @@ use twinrail_raft_store::state::{State, Vocabulary};
 
 use super::bandwidth::guarantee_problems;
 use super::ca_rotation::write_ca_rotation;
-use crate::{AdapterCounts, ClusterStatus, DirectorStatus, PathStatus, UplinkStatus, Vote};
+use crate::cluster::status::AdapterCounts;
+use crate::cluster::status::ClusterStatus;
+use crate::cluster::status::DirectorStatus;
+use crate::cluster::status::PathStatus;
+use crate::cluster::status::UplinkStatus;
+use crate::raft::peers::Vote;
 
 pub fn write_cluster(
     status: &ClusterStatus,

@@ -88,7 +88,7 @@ const TABLE: &[(&str, &str, Need)] = &[
 
 /// `path`: `/twinrail.v1.LanService/CreateLan`
 pub fn need(path: &str) -> Option<Need> {
-    if path == crate::metrics::PATH {
+    if path == crate::monitoring::metrics::PATH {
         return Some(READ);
     }
     let (service, method) = path.strip_prefix('/')?.split_once('/')?;

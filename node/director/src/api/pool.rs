@@ -10,7 +10,7 @@ use twinrail_raft_store::state::Operation;
 use super::Api;
 use super::call::ChangeHead;
 use super::resource::addressed;
-use crate::Intent;
+use crate::raft::calls::Intent;
 
 impl Api {
     pub(crate) async fn release_wwns(&self, head: &ChangeHead, name: &str) -> Result<v1::Outcome, Status> {

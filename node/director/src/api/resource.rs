@@ -22,7 +22,7 @@ use super::page::{Page, Pager};
 use super::permissions::roles_for_allowed_pool;
 use super::update::Update;
 use super::{Api, event, status};
-use crate::Intent;
+use crate::raft::calls::Intent;
 
 /// A kind of resource that the API shows.
 pub trait ReadableResource: Sized {

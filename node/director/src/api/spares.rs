@@ -12,7 +12,7 @@ use twinrail_raft_store::state::State;
 use super::evacuation::require_server;
 use super::resource::checked;
 use super::{Api, status};
-use crate::servers::spares::coverage;
+use crate::serving::servers::spares::coverage;
 
 impl Api {
     pub fn spare_coverage(&self, state: &State) -> Option<v1::SpareCoverage> {

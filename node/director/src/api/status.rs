@@ -9,7 +9,8 @@ use twinrail_proto::grpc::convert::{FieldError, clip};
 use twinrail_proto::grpc::v1::{Disruption, Reason};
 use twinrail_raft_store::state::{Rejection, RejectionKind};
 
-use crate::{CallError, WatchError};
+use crate::raft::calls::CallError;
+use crate::raft::calls::WatchError;
 
 /// `google.rpc.ErrorInfo.domain` of all our errors.
 pub const DOMAIN: &str = "twinrail.v1";

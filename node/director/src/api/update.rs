@@ -18,7 +18,7 @@ use twinrail_raft_store::state::{Operation, State};
 
 use super::call::ChangeHead;
 use super::{Api, status};
-use crate::digest;
+use crate::cluster::calls::leader::digest;
 
 /// A director that is further behind asks the leader instead.
 const APPLIED_WITHIN: Duration = Duration::from_millis(100);

@@ -27,15 +27,17 @@ use twinrail_failover::{Moment, detector};
 use twinrail_proto::domain::{Name, Revision, Timing};
 use twinrail_raft_store::store::{Notice, RevisionEvents};
 
-use super::convert;
-use super::shared::{INBOX, Input, LeaseAnswer};
-use crate::calls::cluster::Cluster;
-use crate::core::{Core, SharedCore};
-use crate::inspection::run_move_task;
-use crate::placement::{jobs, ports};
+use super::inspection::run_move_task;
+use super::jobs;
+use crate::cluster::calls::cluster::Cluster;
+use crate::cluster::calls::convert;
+use crate::cluster::calls::lease;
+use crate::cluster::core::{Core, SharedCore};
+use crate::machine::control::{INBOX, Input, LeaseAnswer};
 use crate::raft::peers::Vote;
-use crate::servers::spares;
-use crate::serving::{lease, publish};
+use crate::serving::publish;
+use crate::serving::servers::spares;
+use crate::serving::uplinks::ports;
 
 /// Runs until the state machine, Raft or the datapath ends. `tables` gets the number of each table to publish.
 pub(crate) async fn drive(core: SharedCore, mut inbox: mpsc::Receiver<Input>, tables: watch::Sender<u64>) {

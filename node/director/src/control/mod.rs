@@ -1,11 +1,11 @@
 //! The shell around the control core (`twinrail_control`), which makes this director's decisions.
 //!
 //! ```text
-//!   shared    the handle by which other parts send events and read the core
-//!   driver    the one loop: events in, effects out
-//!   convert   between the core's types and those of the wire and the datapath
+//!   driver       the one loop: events in, effects out
+//!   jobs         commits what the control core wants of the leader
+//!   inspection   what a change would disrupt; releases that wait until they are safe
 //! ```
 
-pub mod convert;
 pub mod driver;
-pub mod shared;
+pub mod inspection;
+pub mod jobs;

@@ -28,7 +28,7 @@ use super::history::{has_parted, newest_change};
 use super::hopeless::Hopeless;
 use super::service::{MAX_MESSAGE, SNAPSHOT_PIECE, SnapshotHeader, position};
 use super::wire::{AppendAnswer, VoteMessage};
-use crate::raft::members::Members;
+use crate::machine::members::Members;
 
 /// The shortest time that an append may take: the disk of a follower stalls for up to 50 ms now and then, and an append
 /// that is given up is sent again.

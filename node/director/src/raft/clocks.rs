@@ -7,7 +7,7 @@ use twinrail_failover::Moment;
 use twinrail_proto::domain::UnixMillis;
 use twinrail_raft_store::state::Operation;
 
-use crate::core::{Core, unix_millis};
+use crate::cluster::core::{Core, unix_millis};
 
 /// Clocks that are set differ by less, in milliseconds.
 const CLOCKS_DIFFER: i64 = 10_000;
@@ -30,7 +30,7 @@ impl Core {
     }
 
     /// `since`: when the state was first seen to be ahead. Machines that have just started may have no right time yet.
-    pub(super) async fn look_at_clocks(&self, told: &mut i64, since: &mut Option<Moment>) {
+    pub(crate) async fn look_at_clocks(&self, told: &mut i64, since: &mut Option<Moment>) {
         let (correction, latest) = self.corrections();
         *self.peers.compared.lock() = Some((unix_millis().saturating_add_signed(correction), clock::now()));
         if (correction.abs() > CLOCKS_DIFFER) != (told.abs() > CLOCKS_DIFFER) {

@@ -5,8 +5,8 @@ use twinrail_failover::Health;
 use twinrail_failover::election::{Candidacy, Courtesy, Election, ElectionView, LastLeader, Voter};
 use twinrail_proto::domain::{DirectorId, Name};
 
-use crate::core::{Core, SharedCore};
-use crate::raft::members::Member;
+use crate::cluster::core::{Core, SharedCore};
+use crate::machine::members::Member;
 
 /// Starts an election, in turn with the other survivors, as soon as the rails report the leader dead. This overrides
 /// Raft's leader lease, as a leadership transfer does (Raft dissertation, 4.2.3). That lease only protects a live

@@ -29,7 +29,7 @@ pub struct History {
     pub first_branch: FirstBranch,
     /// This director has seen which clusters there are, and votes.
     pub looked_around: AtomicBool,
-    /// See [`Environment::stays`](crate::assembly::Environment::stays).
+    /// See [`Environment::stays`](crate::process::assembly::Environment::stays).
     pub stays: AtomicBool,
     /// How many that vote in this cluster this director hears, itself among them.
     pub hears: AtomicU32,

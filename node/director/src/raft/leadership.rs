@@ -11,10 +11,10 @@ use twinrail_proto::domain::{Director, DirectorRole, Name, ResourceKind};
 use twinrail_raft_store::raft;
 use twinrail_raft_store::state::Applied;
 
+use super::calls::{CallError, NotLeader};
 use super::peers::Vote;
-use crate::calls::message::{CallError, NotLeader};
-use crate::core::Core;
-use crate::placement::planning::{NO_LEASE, unknown};
+use crate::cluster::calls::planning::{NO_LEASE, unknown};
+use crate::cluster::core::Core;
 
 /// While a successor is asked nothing can be changed. So one that did not take over is left alone for a while.
 const ASKED_AGAIN_AFTER: Duration = Duration::from_secs(60);
@@ -24,7 +24,7 @@ const TRANSFER_TIMEOUT: Duration = Duration::from_secs(2);
 const ASK_AGAIN: Duration = Duration::from_millis(50);
 
 impl Core {
-    pub(super) async fn step_aside_if_nobody_calls(&self) {
+    pub(crate) async fn step_aside_if_nobody_calls(&self) {
         let answering = self.peers.heard(&self.voter_ids(), clock::now());
         if !self.peers.callers.are_missed(answering, clock::now()) || !self.leads() {
             return;

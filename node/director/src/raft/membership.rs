@@ -16,9 +16,9 @@ use twinrail_proto::domain::Name;
 use twinrail_raft_store::raft::Peer;
 use twinrail_raft_store::state::{Command, Operation};
 
-use crate::calls::message::{CallError, NotLeader};
-use crate::control::shared::Leaving;
-use crate::core::{Core, SharedCore};
+use super::calls::{CallError, NotLeader};
+use crate::cluster::core::{Core, SharedCore};
+use crate::machine::control::Leaving;
 
 /// The maximum lag, in entries, at which a new director becomes a voter.
 const CAUGHT_UP: u64 = 100;

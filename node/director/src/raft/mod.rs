@@ -4,6 +4,7 @@
 
 pub(super) mod branch;
 mod callers;
+pub mod calls;
 mod client;
 mod clocks;
 mod codec;
@@ -12,10 +13,8 @@ pub(super) mod high_water;
 mod history;
 mod hopeless;
 pub mod leadership;
-pub mod members;
 pub mod membership;
 pub mod peers;
-pub mod peers_task;
 pub(super) mod service;
 mod settled;
 mod setup;

@@ -47,9 +47,9 @@ pub struct Peers {
     pub doubted_sans: Mutex<BTreeSet<Name>>,
     /// What this director concludes from the VLAN probes of all directors.
     pub vlan_findings: Mutex<Arc<Findings>>,
-    pub(super) told: Mutex<BTreeMap<u64, Told>>,
+    pub(crate) told: Mutex<BTreeMap<u64, Told>>,
     /// What time it was for the cluster when its clocks were last compared. This machine's may be set at any moment.
-    pub(super) compared: Mutex<Option<(UnixMillis, Moment)>>,
+    pub(crate) compared: Mutex<Option<(UnixMillis, Moment)>>,
     /// What they say of this one.
     pub high_water: Arc<HighWater>,
     /// Whether there is a cluster with them.
@@ -64,31 +64,31 @@ pub struct Peers {
 }
 
 #[derive(Default)]
-pub(super) struct Told {
-    pub(super) last: Option<(Moment, Answer)>,
+pub(crate) struct Told {
+    pub(crate) last: Option<(Moment, Answer)>,
     /// The furthest that this director has seen its log.
-    pub(super) seen: u64,
+    pub(crate) seen: u64,
     /// The newest entry that it was seen to have applied.
-    pub(super) applied: Position,
+    pub(crate) applied: Position,
     /// By how many milliseconds its clock is ahead of this director's.
-    pub(super) ahead: Option<i64>,
+    pub(crate) ahead: Option<i64>,
     /// In per cent; 0: not known.
-    pub(super) disk_used: u32,
-    pub(super) version: String,
-    pub(super) carrier: Option<Carrier>,
-    pub(super) network: Arc<NetworkReport>,
+    pub(crate) disk_used: u32,
+    pub(crate) version: String,
+    pub(crate) carrier: Option<Carrier>,
+    pub(crate) network: Arc<NetworkReport>,
     /// As it said last.
-    pub(super) security: twinrail_proto::grpc::v1::Security,
+    pub(crate) security: twinrail_proto::grpc::v1::Security,
     /// Whether it follows a leader, or leads; None: it does not say.
-    pub(super) follows: Option<bool>,
+    pub(crate) follows: Option<bool>,
     /// How many that vote answer it, itself among them, and how many vote.
-    pub(super) hears: (u32, u32),
+    pub(crate) hears: (u32, u32),
     /// None: it has not answered yet, or it refuses this director.
-    pub(super) vocabulary: Option<Vocabulary>,
+    pub(crate) vocabulary: Option<Vocabulary>,
     /// The other cluster that it has belonged to for some seconds.
-    pub(super) elsewhere: Option<Elsewhere>,
+    pub(crate) elsewhere: Option<Elsewhere>,
     /// The other cluster to which it belongs, and will: it has changes that this one lacks.
-    pub(super) stays: Option<Elsewhere>,
+    pub(crate) stays: Option<Elsewhere>,
 }
 
 #[derive(Clone)]
@@ -100,7 +100,7 @@ pub struct Elsewhere {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Answer {
+pub(crate) enum Answer {
     At {
         applied: u64,
         last: u64,
@@ -148,7 +148,7 @@ impl Peers {
     }
 
     /// By how many milliseconds their clocks are ahead of this one.
-    pub(super) fn clocks_ahead(&self, now: Moment) -> Vec<i64> {
+    pub(crate) fn clocks_ahead(&self, now: Moment) -> Vec<i64> {
         self.told.lock().values().filter_map(|it| it.ahead(now)).collect()
     }
 
@@ -179,19 +179,19 @@ impl Peers {
     }
 
     /// Whether that director said last that a majority answers it.
-    pub(super) fn calls_majority(&self, id: u64) -> bool {
+    pub(crate) fn calls_majority(&self, id: u64) -> bool {
         self.told.lock().get(&id).is_some_and(|Told { hears: (answer, vote), .. }| 2 * answer > *vote)
     }
 
     /// How many of these say that they belong to this cluster.
-    pub(super) fn heard(&self, voters: &BTreeSet<u64>, now: Moment) -> usize {
+    pub(crate) fn heard(&self, voters: &BTreeSet<u64>, now: Moment) -> usize {
         let here = |it: &Told| it.is_fresh(now) && matches!(it.last, Some((_, Answer::At { .. })));
         self.told.lock().iter().filter(|(id, it)| voters.contains(id) && here(it)).count()
     }
 }
 
 impl Told {
-    pub(super) fn hear(&mut self, answer: Answer, now: Moment) {
+    pub(crate) fn hear(&mut self, answer: Answer, now: Moment) {
         // Of its log the end may still be taken back.
         if let Answer::At { applied, .. } = answer {
             self.seen = self.seen.max(applied);
@@ -199,7 +199,7 @@ impl Told {
         self.last = Some((now, answer));
     }
 
-    pub(super) fn lacked(&self) -> Option<StoredChange> {
+    pub(crate) fn lacked(&self) -> Option<StoredChange> {
         match &self.last {
             Some((_, Answer::Parted(change))) => Some(*change),
             _ => None,
@@ -215,7 +215,7 @@ impl Told {
         self.ahead.filter(|_| self.is_fresh(now))
     }
 
-    pub(super) fn vote(&self, own: u64, now: Moment) -> Vote {
+    pub(crate) fn vote(&self, own: u64, now: Moment) -> Vote {
         match &self.last {
             Some((at, answer)) if now.since(*at) < FRESH => match answer {
                 Answer::At { last, .. } if *last < self.seen || last + FAR_BEHIND < own => Vote::CatchingUp,

@@ -21,7 +21,7 @@ use super::codec::{decode, encode};
 use super::high_water::{APPLIED_KEY, HOLDS_KEY, Position};
 use super::history::{self, parted_logs};
 use super::wire::{AppendAnswer, VoteMessage};
-use crate::core::{Handles, SharedCore};
+use crate::cluster::core::{Handles, SharedCore};
 
 /// The largest message of the internal services: an append of the most entries that openraft batches.
 pub const MAX_MESSAGE: usize = 64 << 20;

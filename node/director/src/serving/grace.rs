@@ -13,8 +13,8 @@ use twinrail_proto::grpc::convert::write_grade;
 use twinrail_proto::grpc::internal::v1::{DirectorMessage, ServerLeaseGrant, ServerLeaseRequest};
 use twinrail_raft_store::state::State;
 
-use crate::calls::cluster::Cluster;
-use crate::core::Core;
+use crate::cluster::calls::cluster::Cluster;
+use crate::cluster::core::Core;
 
 impl Core {
     pub fn ask_servers(&self, requests: BTreeMap<Name, Request>) {

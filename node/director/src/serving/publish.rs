@@ -12,8 +12,8 @@ use twinrail_datapath::{Carry, Problem};
 use twinrail_proto::domain::{AdapterId, Epoch, Name};
 
 use super::table::director_table;
-use crate::core::{Core, SharedCore};
-use crate::vhba::Renew;
+use crate::cluster::core::{Core, SharedCore};
+use crate::machine::vhba::Renew;
 
 /// Publishes a table for each number that the control core sends.
 pub(crate) async fn publish(core: SharedCore, mut tables: watch::Receiver<u64>) {

@@ -8,7 +8,7 @@ use twinrail_raft_store::state::{Link, State};
 
 use super::addresses;
 use super::filters::Filters;
-use crate::raft::members::Members;
+use crate::machine::members::Members;
 
 /// The forwarding table of the director `own`. `stands_by`: it has the vNICs of which it is a successor too.
 pub fn director_table(state: &State, members: &Members, own: &Name, stands_by: bool) -> DirectorTable {

@@ -6,7 +6,7 @@ use twinrail_common::config::tempo;
 use twinrail_proto::domain::Timing;
 use twinrail_raft_store::state::Operation;
 
-use crate::core::{Core, SharedCore};
+use crate::cluster::core::{Core, SharedCore};
 
 /// How often a leader checks whether the cluster has a timing.
 const LOOK_EVERY: Duration = Duration::from_secs(1);

@@ -8,10 +8,10 @@ use twinrail_proto::grpc::v1;
 use twinrail_raft_store::state::Operation;
 use twinrail_security::{Seconds, now};
 
-use crate::Intent;
 use crate::api::call::{Head, Reply};
 use crate::api::resource::checked;
 use crate::api::{Api, status};
+use crate::raft::calls::Intent;
 
 const LONGEST_LIFE: Seconds = 10 * 366 * 24 * 3_600;
 

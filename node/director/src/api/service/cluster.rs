@@ -20,9 +20,10 @@ use crate::api::page::{Newest, Page, Pager};
 use crate::api::resource::checked;
 use crate::api::update::Update;
 use crate::api::{Api, audit_text};
-use crate::problems::tasks::task_name;
-use crate::servers::lun_rules::seen_luns;
-use crate::{Intent, PathStatus};
+use crate::cluster::status::PathStatus;
+use crate::raft::calls::Intent;
+use crate::serving::servers::lun_rules::seen_luns;
+use twinrail_status::tasks::task_name;
 
 #[tonic::async_trait]
 impl v1::cluster_service_server::ClusterService for Api {

@@ -7,11 +7,11 @@ use twinrail_proto::grpc::v1;
 use twinrail_raft_store::state::Operation;
 
 use super::standard::standard_service;
-use crate::Intent;
 use crate::api::call::{ChangeHead, Head, Reply};
 use crate::api::page::Page;
 use crate::api::resource::{Changed, addressed, checked};
 use crate::api::{Api, status};
+use crate::raft::calls::Intent;
 
 standard_service! {
     director_service_server::DirectorService of Director:

@@ -12,7 +12,8 @@ use twinrail_proto::grpc::v1;
 use crate::api::call::{Head, Reply};
 use crate::api::event::{Filter, started};
 use crate::api::{Api, status};
-use crate::{Changes, Cluster};
+use crate::cluster::calls::cluster::Cluster;
+use crate::cluster::calls::feed::Changes;
 
 /// How soon a watcher hears that this director is cut off.
 const LOOK_EVERY: Duration = Duration::from_millis(500);

@@ -6,13 +6,13 @@ use twinrail_proto::grpc::v1;
 use twinrail_raft_store::state::Operation;
 
 use super::standard::standard_service;
-use crate::Intent;
 use crate::api::call::{Head, Reply};
 use crate::api::host_names::look_up_ports;
 use crate::api::page::Page;
 use crate::api::resource::addressed;
 use crate::api::status;
 use crate::api::targets::list_targets;
+use crate::raft::calls::Intent;
 
 standard_service! {
     server_service_server::ServerService of Server:

@@ -13,7 +13,9 @@ use twinrail_raft_store::state::Operation;
 use crate::api::call::{Head, Reply};
 use crate::api::resource::{checked, not_found};
 use crate::api::{Api, status};
-use crate::{CallError, Intent, digest};
+use crate::cluster::calls::leader::digest;
+use crate::raft::calls::CallError;
+use crate::raft::calls::Intent;
 
 const LOOK_EVERY: Duration = Duration::from_millis(500);
 /// An unchanged list is repeated, so that a client notices a dead connection.

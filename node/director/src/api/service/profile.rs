@@ -13,7 +13,9 @@ use crate::api::input::read_profile;
 use crate::api::page::{Page, Pager};
 use crate::api::resource::{Changed, ReadableResource, addressed, checked, stamp};
 use crate::api::{Api, logs, status};
-use crate::{Checked, Intent, digest};
+use crate::cluster::calls::leader::digest;
+use crate::control::inspection::Checked;
+use crate::raft::calls::Intent;
 
 #[tonic::async_trait]
 impl v1::profile_service_server::ProfileService for Api {

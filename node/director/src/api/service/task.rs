@@ -15,8 +15,9 @@ use crate::api::call::{Head, Reply};
 use crate::api::page::{Newest, Page, Pager};
 use crate::api::resource::checked;
 use crate::api::{Api, status};
-use crate::problems::tasks::{Progress, actions, parse_task_name, summary, task_name};
-use crate::{Intent, adapters_at};
+use crate::monitoring::monitor::tasks::adapters_at;
+use crate::raft::calls::Intent;
+use twinrail_status::tasks::{Progress, actions, parse_task_name, summary, task_name};
 
 /// The tasks of a page for which servers are asked what blocks them. GetTask always asks.
 const MAX_EXPLAINED: usize = 16;

@@ -13,7 +13,12 @@ use crate::api::call::{ChangeHead, Head, Reply};
 use crate::api::gate::Admitted;
 use crate::api::resource::checked;
 use crate::api::{Api, status};
-use crate::{CallError, Caller, Intent, Permission, Proof, Refusal};
+use crate::machine::access::caller::Caller;
+use crate::machine::access::caller::Proof;
+use crate::machine::access::permission::Permission;
+use crate::machine::access::security::Refusal;
+use crate::raft::calls::CallError;
+use crate::raft::calls::Intent;
 
 /// Root gets a director's token without an entry in the audit trail after this: the majority may wait for that director.
 const NOTED_WITHIN: Duration = Duration::from_secs(1);

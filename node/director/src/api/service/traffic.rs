@@ -6,11 +6,11 @@ use twinrail_proto::grpc::convert::{Path, parse_adapter, parse_reference};
 use twinrail_proto::grpc::v1;
 use twinrail_raft_store::state::State;
 
-use crate::HistorySubject;
 use crate::api::Api;
 use crate::api::call::{Head, Reply};
 use crate::api::resource::checked;
 use crate::api::status::not_found;
+use crate::serving::traffic::history::Subject as HistorySubject;
 
 /// Three lists of this length fit on a screen.
 const DEFAULT_LIMIT: u32 = 10;

@@ -13,7 +13,9 @@ use crate::api::call::{Head, Reply};
 use crate::api::page::Page;
 use crate::api::resource::checked;
 use crate::api::{Api, status};
-use crate::{CallError, Caller, Intent};
+use crate::machine::access::caller::Caller;
+use crate::raft::calls::CallError;
+use crate::raft::calls::Intent;
 
 standard_service! {
     user_service_server::UserService of User:

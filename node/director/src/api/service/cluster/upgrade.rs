@@ -14,8 +14,13 @@ use crate::api::call::{ChangeHead, Head};
 use crate::api::overview::write_cluster;
 use crate::api::resource::{ReadableResource, addressed, checked, stamp};
 use crate::api::{Api, status};
-use crate::problems::tasks::task_name;
-use crate::{AdapterCounts, CallError, Checked, Cluster, Intent, digest};
+use crate::cluster::calls::cluster::Cluster;
+use crate::cluster::calls::leader::digest;
+use crate::cluster::status::AdapterCounts;
+use crate::control::inspection::Checked;
+use crate::raft::calls::CallError;
+use crate::raft::calls::Intent;
+use twinrail_status::tasks::task_name;
 
 impl Api {
     /// Makes all checks that are possible before the first change, and begins the task. `upgrade` has only the options.

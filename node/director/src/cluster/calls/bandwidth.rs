@@ -1,0 +1,95 @@
+//! The director's part in the admission of guarantees: it records detected link speeds, and checks drains.
+//!
+//! Speeds are recorded only while a policy has a guarantee, so other clusters see no additional commands.
+
+use std::time::Duration;
+
+use tokio::time::Instant;
+use twinrail_control::planned_change;
+use twinrail_failover::placement;
+use twinrail_proto::domain::{AdminState, Director, FailoverCause, Name};
+use twinrail_proto::grpc::v1::{Disruption, Reason};
+use twinrail_raft_store::state::{Link, Operation, Rejection, State};
+
+use super::cluster::Cluster;
+use crate::cluster::core::{Core, SharedCore};
+use crate::raft::calls::{CallError, Intent};
+
+const RECORD_EVERY: Duration = Duration::from_secs(1);
+
+pub(crate) async fn record_link_speeds(core: SharedCore) {
+    loop {
+        tokio::time::sleep(RECORD_EVERY).await;
+        if let Some(update) = core.speed_update(None) {
+            core.propose_when_all_can_read(update).await;
+        }
+    }
+}
+
+impl Core {
+    /// The speeds that the leader must record, periodically or before it admits the `next` operation.
+    pub fn speed_update(&self, next: Option<&Operation>) -> Option<Operation> {
+        let state = self.leads().then(|| self.state.read())?;
+        let adds_guarantee = match next {
+            Some(Operation::CreateQosPolicy(policy)) => policy.min_mbps > 0,
+            Some(Operation::UpdateQosPolicy { policy, .. } | Operation::UpdateQosRates { policy, .. }) => {
+                policy.min_mbps > 0 && state.qos_policies().get(&policy.name).is_some_and(|it| it.value.enforced)
+            }
+            Some(Operation::EnforceQosPolicies) => true,
+            // The target may have attached since the last periodic update.
+            Some(Operation::BindProfile { .. } | Operation::ReleaseProfile { .. }) | None => false,
+            Some(_) => return None,
+        };
+        (adds_guarantee || state.has_guarantees()).then(|| state.speed_update(|it| self.detected_speed(it)))?
+    }
+
+    fn detected_speed(&self, link: &Link) -> Option<u32> {
+        match link {
+            Link::ServerRail(server) => self.agents.rail_mbps(server),
+            Link::DirectorRail(director) => self.network_of(director).rail_mbps,
+            Link::Port { director, device } => {
+                self.network_of(director).ports.values().find(|it| it.device == *device)?.mbps
+            }
+        }
+    }
+
+    /// Previews the moves of a drain as if the operator had requested each of them.
+    fn preview_drain(&self, director: &Name) -> Option<Rejection> {
+        let operation = self.with_view(|state, view| {
+            state.directors().get(director).filter(|it| it.value.admin_state == AdminState::Enabled)?;
+            let moves = placement::drain(view, director).moves;
+            Some(planned_change(state, moves, FailoverCause::Operator, &self.own, 0, None))
+        })?;
+        let command = self.own_command(operation);
+        self.state.read().preview(&command).err()
+    }
+}
+
+impl Cluster {
+    /// The configured speed, or else the newest detected one.
+    pub fn link_speed(&self, state: &State, link: &Link) -> Option<u32> {
+        state.configured_speed(link).or_else(|| self.core().detected_speed(link)).or_else(|| state.link_speed(link))
+    }
+
+    /// The disruption if the intent drains a director whose guarantees do not fit on the others.
+    pub(crate) async fn check_drain(
+        &self,
+        intent: &Intent,
+        deadline: Instant,
+    ) -> Result<Option<Disruption>, CallError> {
+        let Intent::Apply(
+            Operation::SetAdminState { director: name, admin_state: AdminState::Drained, .. }
+            | Operation::UpdateDirector { director: Director { name, admin_state: AdminState::Drained, .. }, .. },
+        ) = intent
+        else {
+            return Ok(None);
+        };
+        if !self.core().state.read().has_guarantees() {
+            return Ok(None);
+        }
+        drop(self.read(false, deadline).await?);
+        let Some(Rejection::BandwidthExceeded { load }) = self.core().preview_drain(name) else { return Ok(None) };
+        let (resource, text) = (load.link.machine().to_string(), format!("without director '{name}', {load}"));
+        Ok(Some(Disruption { resource, reason: Reason::GuaranteeSuspended.into(), text, blocking: true }))
+    }
+}

@@ -1,0 +1,76 @@
+//! The preview of a change, with its consequences: a drain changes one field, and then adapters and the leadership move.
+
+use twinrail_control::note;
+use twinrail_failover::placement;
+use twinrail_proto::domain::{AdminState, FailoverCause, HomeMove, Name, ResourceKind};
+use twinrail_proto::grpc::convert::resource_name;
+use twinrail_raft_store::state::{Applied, Change, Command, Effect, Operation, State};
+
+use super::cluster::Cluster;
+use crate::cluster::core::Core;
+use crate::raft::calls::{Answer, CallError};
+
+impl Cluster {
+    /// Previews the deployment of a profile that does not exist until `create` is applied.
+    pub fn preview_deployment(&self, create: &Operation, profile: &Name, server: &Name) -> Answer {
+        let core = self.core();
+        let mut state = State::clone(&core.state.read());
+        let create = core.own_command(state.with_former(create.clone()));
+        state.apply(state.revision(), &create).map_err(CallError::Rejected)?;
+        let homes = core.control.world().homes_on(&state, profile, server);
+        let operation =
+            Operation::BindProfile { profile: profile.clone(), server: server.clone(), homes, if_match: None };
+        state.preview(&Command { operation, ..create }).map_err(CallError::Rejected)
+    }
+}
+
+impl Core {
+    /// The preview of a call: what its command would change, and what the leader would do next because of it.
+    pub fn preview(&self, command: &Command) -> Answer {
+        let mut applied = self.effects_of(command)?;
+        match &command.operation {
+            Operation::SetAdminState { director, admin_state: AdminState::Drained, .. } => {
+                applied.effects.extend(self.evacuation(command, director)?);
+                if *director == self.own {
+                    applied.effects.extend(self.best_leader().map(|successor| self.succession(&successor)));
+                }
+            }
+            Operation::DeleteDirector { name, .. } => _ = self.voters_without(name)?,
+            _ => {}
+        }
+        Ok(applied)
+    }
+
+    fn effects_of(&self, command: &Command) -> Answer {
+        let Some(operation) = self.speed_update(Some(&command.operation)) else {
+            return self.state.read().preview(command).map_err(CallError::Rejected);
+        };
+        // The real call would record the link speeds first.
+        let mut state = State::clone(&self.state.read());
+        let update = Command { request_id: None, operation, ..command.clone() };
+        state.apply(state.revision(), &update).and_then(|_| state.preview(command)).map_err(CallError::Rejected)
+    }
+
+    /// The moves that drain a director. Adapters that no other director can serve are omitted.
+    fn evacuation(&self, command: &Command, director: &Name) -> Result<Vec<Effect>, CallError> {
+        let moves: Vec<HomeMove> = self.with_view(|_, view| placement::drain(view, director).moves);
+        if moves.is_empty() {
+            return Ok(Vec::new());
+        }
+        let cause_note = note(&FailoverCause::Drain(director.clone()));
+        let operation = Operation::ChangeHomes { cause_note, moves, receipt: None };
+        let Applied { effects, .. } = self.effects_of(&Command { request_id: None, operation, ..command.clone() })?;
+        Ok(effects)
+    }
+
+    /// The leadership goes from this director to another one.
+    pub fn succession(&self, successor: &Name) -> Effect {
+        Effect {
+            resource: "cluster".to_owned(),
+            change: Change::Updated,
+            field: Some("leader".to_owned()),
+            before: Some(resource_name(ResourceKind::Director, &self.own)),
+            after: Some(resource_name(ResourceKind::Director, successor)),
+        }
+    }
+}

@@ -1,0 +1,190 @@
+//! The path of every API change: check it if it can disrupt anything, then commit, defer or refuse it.
+
+use tokio::time::Instant;
+use twinrail_control::moves;
+use twinrail_proto::domain::{PendingRelease, Revision, TemplateMode};
+use twinrail_proto::grpc::v1::{Disruption, Reason};
+use twinrail_raft_store::state::{Applied, MoveStep, Operation};
+
+use super::assess::Mode;
+use super::impact::Impact;
+use super::indirect::Indirect;
+use super::warnings::{Check, RoomCheck};
+use crate::cluster::calls::cluster::Cluster;
+use crate::cluster::calls::leader::digest_of_intent;
+use crate::raft::calls::{CallError, Intent, LeaderRequest};
+
+/// A change that was made, recorded as pending, or previewed.
+#[derive(Debug, Default)]
+pub struct Checked {
+    pub applied: Applied,
+    pub disruptions: Vec<Disruption>,
+    pub pending: bool,
+    /// See `Outcome.warnings`.
+    pub warnings: Vec<Disruption>,
+    pub task: Option<Revision>,
+}
+
+#[derive(Debug, derive_more::From)]
+pub enum GuardError {
+    Call(CallError),
+    /// Nothing was changed. These are the blocking disruptions.
+    Blocked(Vec<Disruption>),
+}
+
+impl Cluster {
+    pub(crate) async fn call_checked(
+        &self,
+        request: LeaderRequest,
+        force: bool,
+        deadline: Instant,
+    ) -> Result<Checked, GuardError> {
+        let check = Check::of(self.core(), &request);
+        let room = RoomCheck::of(self.core(), &request);
+        let indirect = match &request.intent {
+            Intent::Apply(operation) => Indirect::of(&self.local_state(), operation),
+            _ => Indirect::default(),
+        };
+        let preview = request.validate_only;
+        let mut checked = self.call_guarded(request, force, deadline).await?;
+        if let Some(check) = check {
+            checked.warnings = Box::pin(check.run(self, &checked.applied, preview, deadline)).await;
+            // The unusable port of a LAN in use is already listed as a disruption.
+            for listed in &checked.disruptions {
+                checked
+                    .warnings
+                    .retain(|warning| warning.reason != listed.reason || warning.resource != listed.resource);
+            }
+        }
+        checked.warnings.extend(room.into_iter().flat_map(|room| room.run(self.core(), &checked.applied)));
+        if !checked.applied.replayed {
+            checked.disruptions.extend(indirect.disruptions);
+            checked.warnings.extend(indirect.warnings);
+        }
+        Ok(checked)
+    }
+
+    async fn call_guarded(
+        &self,
+        request: LeaderRequest,
+        force: bool,
+        deadline: Instant,
+    ) -> Result<Checked, GuardError> {
+        if let Some(disruption) = self.check_drain(&request.intent, deadline).await? {
+            if !force {
+                return Err(vec![disruption].into());
+            }
+            let disruptions = vec![Disruption { blocking: false, ..disruption }];
+            return Ok(Checked { applied: self.call(request, deadline).await?, disruptions, ..Checked::default() });
+        }
+        if !matches!(&request.intent, Intent::Apply(operation) if can_disrupt(operation)) {
+            return Ok(Checked { applied: self.call(request, deadline).await?, ..Checked::default() });
+        }
+        // Boxed, so that other calls have a small future.
+        Box::pin(self.call_disruptive(request, force, deadline)).await
+    }
+
+    async fn call_disruptive(
+        &self,
+        request: LeaderRequest,
+        force: bool,
+        deadline: Instant,
+    ) -> Result<Checked, GuardError> {
+        let preview = self.call(LeaderRequest { validate_only: true, ..request.clone() }, deadline).await?;
+        let disruptions = match preview.replayed {
+            true => Vec::new(),
+            false => self.disruptions(&preview, !request.validate_only, force, deadline).await,
+        };
+        let blocking: Vec<Disruption> = disruptions.iter().filter(|it| it.blocking).cloned().collect();
+        let is_blocked = !blocking.is_empty();
+        let applied = match self.first_step(&request, force, is_blocked).filter(|_| !preview.replayed) {
+            _ if request.validate_only && !is_blocked => preview,
+            Some(step) => match self.call(step, deadline).await {
+                // Some director cannot read a pending release.
+                Err(CallError::InvalidTarget(_)) if is_blocked => return Err(blocking.into()),
+                answer => answer?,
+            },
+            None if is_blocked => return Err(blocking.into()),
+            None => self.call(request, deadline).await?,
+        };
+        Ok(Checked { applied, disruptions, pending: is_blocked, ..Checked::default() })
+    }
+
+    /// For a release: the request with which its move begins. It has the digest of the original request, so that a
+    /// retry is recognised.
+    fn first_step(&self, request: &LeaderRequest, force: bool, is_blocked: bool) -> Option<LeaderRequest> {
+        let Intent::Apply(Operation::ReleaseProfile { profile, to, if_match }) = &request.intent else { return None };
+        let release = PendingRelease { to: to.clone(), force, stopping_since: None };
+        let state = self.core().state.read();
+        let operation = moves::begin(&state.profiles().get(profile)?.value, release, is_blocked, *if_match);
+        let asked = Some(digest_of_intent(&request.intent));
+        Some(LeaderRequest { intent: Intent::Apply(operation), asked, ..request.clone() })
+    }
+
+    /// Waits for flushes, and leaves a quarter of the call's time for the commit.
+    async fn disruptions(&self, preview: &Applied, flush: bool, force: bool, deadline: Instant) -> Vec<Disruption> {
+        let mode = Mode { flush, force, deadline: deadline - deadline.saturating_duration_since(Instant::now()) / 4 };
+        _ = tokio::time::timeout_at(mode.deadline, self.core().applied(preview.revision)).await;
+        let impact = Impact::of(&self.core().state.read(), &preview.events);
+        let mut disruptions = self.assess(&impact, mode).await;
+        while disruptions.iter().any(|it| it.reason() == Reason::DiskFlushing) {
+            // An answer that the deadline cuts short must not hide the flush from a forced change.
+            let next = self.assess(&impact, mode).await;
+            if Instant::now() >= mode.deadline {
+                break;
+            }
+            disruptions = next;
+        }
+        disruptions
+    }
+}
+
+/// Other operations skip the check, which costs a round trip to the leader.
+fn can_disrupt(operation: &Operation) -> bool {
+    use Operation::*;
+    match operation {
+        UpdateTemplate { template, .. } => template.mode == TemplateMode::Updating,
+        ReleaseProfile { .. } | ForgetMachine { .. } | UpdateServer { .. } | UpdateDirector { .. } => true,
+        UpdateLan { .. } | UpdateSan { .. } | UpdateProfile { .. } => true,
+        UpdateVnic { .. } | DeleteVnic { .. } | UpdateVhba { .. } | DeleteVhba { .. } => true,
+        CancelRelease { .. } => true,
+        // The interruption is what the operator asks for, and the disks stay.
+        ControlService { .. } | AcceptVolume { .. } | AcceptLunVolume { .. } => false,
+        AdvanceMove { step, .. } => match step {
+            MoveStep::Prepare { .. } => true,
+            // Directors take these steps themselves.
+            MoveStep::Stop { .. } | MoveStep::Release { .. } | MoveStep::Switch(_) => false,
+            MoveStep::Return { .. } | MoveStep::Revert { .. } | MoveStep::Finish { .. } => false,
+            MoveStep::Replace { .. } | MoveStep::Stay { .. } | MoveStep::Relocate { .. } => false,
+        },
+        // These only add something.
+        CreateDirector(_) | CreateServer(_) | CreateUser(_) | CreateLan(_) | CreateSan(_) | CreatePool(_) => false,
+        CreateQosPolicy(_) | CreateTemplate(_) | CreateProfile { .. } | CreateVnic { .. } | CreateVhba { .. } => false,
+        BindProfile { .. } => false,
+        CreateAccessList(_) => false,
+        // `indirect` lists the affected vNICs without asking their servers.
+        UpdateAccessList { .. } => false,
+        // The state rejects these while the resource is in use.
+        DeleteDirector { .. } | DeleteServer { .. } | DeleteProfile { .. } | Delete { .. } => false,
+        // A drain has its own check, `check_drain`.
+        SetAdminState { .. } => false,
+        // The machine is off, so nothing that it ran is left to disrupt.
+        ConfirmOff { .. } => false,
+        // These leave devices, disks and services in place.
+        Finalize { .. } | SetTiming { .. } | TransferLeadership { .. } | Rename { .. } | RenameAdapter { .. } => false,
+        SetEvacuated { .. } => false,
+        UpdatePool { .. }
+        | ReleasePool { .. }
+        | UpdateQosPolicy { .. }
+        | UpdateQosRates { .. }
+        | EnforceQosPolicies => false,
+        CreateApiToken { .. } | DeleteApiToken { .. } => false,
+        UpdateUser { .. } | SetUserKey { .. } | JoinServer { .. } | NoteToken { .. } | NoteRefusal { .. } => false,
+        RecordProblems(_) | AcknowledgeProblem { .. } | ChangeTask(_) | ChangeCa(_) => false,
+        // Directors propose these themselves, or derive them from an operation that was checked.
+        RepeatAnswer | TakeBack { .. } | Found { .. } | CorrectTime | Outrun { .. } | Rest { .. } => false,
+        ClaimDirector { .. } | AttachServer { .. } | RecordLinkSpeeds(_) | Claim { .. } => false,
+        DeferRelease { .. } | CompleteRelease { .. } | KeepBinding { .. } | StopAwaiting { .. } => false,
+        ChangeHomes { .. } | CompleteReceipt { .. } | SettleGrace { .. } => false,
+    }
+}

@@ -1,0 +1,120 @@
+//! The progress of unfinished tasks, and the leader's loop that records their results.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use twinrail_common::clock;
+use twinrail_failover::Moment;
+use twinrail_proto::domain::{Goal, Name, Revision};
+use twinrail_proto::grpc::convert::adapter_name;
+use twinrail_proto::grpc::v1::Reason;
+use twinrail_raft_store::state::{Operation, State, TaskChange};
+
+use super::reports::{collect, server_reports};
+use crate::cluster::calls::cluster::Cluster;
+use crate::cluster::core::SharedCore;
+use crate::control::inspection::staying_adapters;
+use twinrail_status::observed::{Cause, ServerReport, report_of};
+use twinrail_status::tasks::{Progress, of_profile};
+
+const INTERVAL: Duration = Duration::from_millis(250);
+/// The results in one command. The others wait for the next.
+const FINISH_AT_ONCE: usize = 256;
+
+pub async fn follow_tasks(core: SharedCore) {
+    let cluster = Cluster::new(core.clone());
+    let mut ticks = clock::every(INTERVAL);
+    // The tasks that wait for something on their target, each with the time since when.
+    let mut waiting: BTreeMap<Revision, Moment> = BTreeMap::new();
+    loop {
+        ticks.tick().await;
+        let before = std::mem::take(&mut waiting);
+        if !core.leads() || core.control.lease_left().is_none() {
+            continue;
+        }
+        let now = clock::now();
+        let since = |id| before.get(&id).copied().unwrap_or(now);
+        let mut results = Vec::new();
+        for (id, progress) in cluster.task_progress(|id| now.since(since(id))).await {
+            match progress {
+                Progress::Unfinished(..) => waiting.extend(progress.can_time_out().then(|| (id, since(id)))),
+                Progress::Succeeded => results.push((id, None)),
+                Progress::Failed(cause) => results.push((id, Some(cause.into()))),
+            }
+        }
+        if !results.is_empty() {
+            results.truncate(FINISH_AT_ONCE);
+            core.propose_when_all_can_read(Operation::ChangeTask(TaskChange::Finish(results))).await;
+        }
+    }
+}
+
+/// The caller must not hold the state.
+impl Cluster {
+    /// The progress of all unfinished tasks.
+    pub(crate) async fn task_progress(&self, waited: impl Fn(Revision) -> Duration) -> BTreeMap<Revision, Progress> {
+        let servers = {
+            let state = self.local_state();
+            let profiles = state.unfinished_tasks().filter_map(|(_, task)| state.profiles().get(task.goal.profile()?));
+            profiles.filter_map(|profile| Some(profile.value.binding.as_ref()?.server.clone())).collect()
+        };
+        let reports = self.reports_on(servers).await;
+        let leader = self.core().leader();
+        let state = self.local_state();
+        let progress = |id, goal: &Goal| match goal {
+            Goal::Deploy { profile, .. } | Goal::Undeploy { profile } | Goal::Move { profile, .. } => {
+                let found = state.profiles().get(profile)?;
+                Some(self.explained(profile, of_profile(goal, &found.value, report_of(&reports, found), waited(id))))
+            }
+            Goal::Evacuate { .. } | Goal::Refill { .. } => {
+                let left = state.parts_of(id).filter(|part| part.end.is_none()).count();
+                Some(Progress::Unfinished(format!("moving profiles, {left} left"), None))
+            }
+            Goal::Drain { director } => Some(match adapters_at(&state, director).count() {
+                0 if leader.as_ref().is_some_and(|leader| leader != director) => Progress::Succeeded,
+                0 => Progress::Unfinished("waiting for another director to become the leader".to_owned(), None),
+                left => Progress::Unfinished(format!("draining, {left} left"), None),
+            }),
+            Goal::Upgrade(upgrade) => Some(Progress::Unfinished(upgrade.progress(), None)),
+        };
+        state.unfinished_tasks().filter_map(|(id, task)| Some((id, progress(id, &task.goal)?))).collect()
+    }
+
+    async fn reports_on(&self, servers: BTreeSet<Name>) -> BTreeMap<Name, ServerReport> {
+        let reports = server_reports(self, &servers);
+        if reports.len() == servers.len() {
+            return reports;
+        }
+        collect(self, servers, None).await.into_values().flat_map(|answer| answer.servers).collect()
+    }
+
+    /// Replaces a symptom by its cause from the list of problems, such as the array's reason for refusing a login.
+    fn explained(&self, profile: &Name, mut progress: Progress) -> Progress {
+        if let Progress::Unfinished(_, cause @ None) = &mut progress {
+            *cause =
+                self.outage_of(profile).filter(|outage| outage.reason() == Reason::WaitingForGrace).map(Cause::from);
+        }
+        if let Progress::Unfinished(_, Some(cause)) | Progress::Failed(cause) = &mut progress
+            && matches!(cause.reason(), Reason::HomeNotReady | Reason::NoHome | Reason::AgentNotAttached)
+            && let Some(outage) = self.outage_of(profile).filter(|outage| outage.reason() != Reason::ProfileUnavailable)
+        {
+            *cause = outage.into();
+        }
+        progress
+    }
+
+    /// Why a drain cannot complete now.
+    pub(crate) fn drain_obstacle(&self, director: &Name) -> Option<Cause> {
+        let staying = staying_adapters(self.core(), director).len();
+        let text = format!("no other director can serve {staying} of the adapters of director {director}");
+        (staying > 0).then(|| Cause::new(Reason::AdapterStays, text))
+    }
+}
+
+/// The resource names of the adapters whose home is this director.
+pub fn adapters_at(state: &State, director: &Name) -> impl Iterator<Item = String> {
+    state.profiles().iter().flat_map(move |(name, profile)| {
+        let served = profile.value.adapters().filter(move |adapter| adapter.home.director.as_ref() == Some(director));
+        served.map(move |adapter| adapter_name(name, adapter.kind, adapter.name))
+    })
+}

@@ -1,0 +1,81 @@
+//! Reports problems, failovers and takeovers to an HTTP receiver. docs/how-to/monitoring.md states the guarantees.
+//!
+//! ```text
+//!   problem list, receipts ── each second ──▶ event ──▶ outbox ── one at a time ──▶ client ──▶ receiver
+//! ```
+//!
+//! The task only reads the director's state, and holds no lock while it waits for the receiver.
+
+mod client;
+mod event;
+mod outbox;
+
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use tokio::time::sleep;
+use twinrail_common::clock;
+use twinrail_common::config::WebhookConfig;
+use twinrail_proto::grpc::v1::Reason;
+
+use self::event::Event;
+pub use self::event::affected;
+use self::outbox::{Outbox, REPLAY_WINDOW};
+use crate::cluster::core::{Core, SharedCore};
+use crate::reports::problems::write_severity;
+use crate::serving::traffic::failovers::NewReceipts;
+
+/// The list of problems changes at this interval.
+const INTERVAL: Duration = Duration::from_secs(1);
+/// The pause after a failure doubles up to this limit.
+const MAX_RETRY_PAUSE: Duration = Duration::from_secs(30);
+
+pub(crate) async fn notify(core: SharedCore, config: WebhookConfig) {
+    let outbox = Mutex::new(Outbox::new(config.min_severity.map(write_severity).unwrap_or_default()));
+    tokio::join!(observe(&core, &outbox), deliver(&core, &config, &outbox));
+}
+
+async fn observe(core: &Core, outbox: &Mutex<Outbox>) {
+    let mut receipts = NewReceipts::since(clock::unix_millis().saturating_sub(REPLAY_WINDOW.as_millis() as u64));
+    let mut ticks = clock::every(INTERVAL);
+    loop {
+        ticks.tick().await;
+        let now = clock::both();
+        let mut outbox = outbox.lock();
+        for event in receipts.take(&core.state.read()).into_iter().filter_map(Event::of_receipt) {
+            outbox.push(event, now.moment);
+        }
+        let list = core.monitor.list(&core.state.read(), true);
+        outbox.observe(&list, core.monitor.is_leading(), now);
+        core.monitor.set_webhook_error(outbox.problem(now.moment).map(|cause| format!("the webhook failed: {cause}")));
+        let dropped = outbox.take_dropped();
+        if dropped > 0 {
+            tracing::warn!(dropped, "the webhook's queue is full: dropped the oldest events");
+        }
+    }
+}
+
+async fn deliver(core: &Core, config: &WebhookConfig, outbox: &Mutex<Outbox>) {
+    let mut pause = INTERVAL;
+    loop {
+        let Some(event) = outbox.lock().next().cloned() else {
+            sleep(INTERVAL).await;
+            continue;
+        };
+        let error = client::post(config, event.body(&core.config.cluster, &core.own)).await.err();
+        let will_retry = error.as_ref().is_some_and(|error| !error.is_permanent());
+        if let Some(error) = &error {
+            tracing::warn!(event = event.id, %error, will_retry, "cannot deliver an event to the webhook");
+        }
+        // A receiver that rejects every `problem.cleared` must not reopen the webhook's own problem forever.
+        let error = error.filter(|_| will_retry || !event.clears(Reason::WebhookFailed));
+        outbox.lock().last_error = error.map(|error| error.to_string());
+        if will_retry {
+            sleep(pause).await;
+            pause = MAX_RETRY_PAUSE.min(2 * pause);
+        } else {
+            outbox.lock().remove(&event.id);
+            pause = INTERVAL;
+        }
+    }
+}

@@ -1,0 +1,43 @@
+//! Asks the directors for their traffic.
+
+use std::time::Duration;
+
+use futures::future::join_all;
+use twinrail_proto::domain::{AdapterId, Name, ResourceKind};
+use twinrail_proto::grpc::convert::resource_name;
+use twinrail_proto::grpc::internal::v1::ReadTrafficRequest;
+use twinrail_proto::grpc::internal::v1::home_service_client::HomeServiceClient;
+use twinrail_proto::grpc::v1::{AdapterTraffic, MissingDirector, Traffic};
+
+use super::ranking::merge;
+use crate::cluster::calls::cluster::Cluster;
+
+/// A director answers from memory, and a later answer would be out of date.
+const TIMEOUT: Duration = Duration::from_secs(1);
+
+impl Cluster {
+    pub(crate) async fn traffic(&self, directors: &[Name], limit: u32) -> Traffic {
+        let request = ReadTrafficRequest { limit, adapter: None };
+        merge(join_all(directors.iter().map(|it| self.traffic_at(it, request))).await, limit as usize)
+    }
+
+    /// None: the home does not answer, or does not serve the adapter yet.
+    pub(crate) async fn adapter_traffic(&self, adapter: AdapterId, home: &Name) -> Option<AdapterTraffic> {
+        self.traffic_at(home, ReadTrafficRequest { limit: 1, adapter: Some(adapter.0) }).await.adapters.pop()
+    }
+
+    async fn traffic_at(&self, director: &Name, request: ReadTrafficRequest) -> Traffic {
+        let core = self.core();
+        if *director == core.own {
+            return core.own_traffic(request);
+        }
+        let call =
+            |channel| async move { HomeServiceClient::new(channel).read_traffic(core.identity.request(request)).await };
+        let problem = match core.links.call(director, TIMEOUT, call).await {
+            Ok(answer) => return answer.into_inner(),
+            Err(error) => error.to_string(),
+        };
+        let missing = MissingDirector { director: resource_name(ResourceKind::Director, director), problem };
+        Traffic { missing_directors: vec![missing], ..Traffic::default() }
+    }
+}

@@ -1,0 +1,42 @@
+//! The watch over this director's ports on LANs, and the log of all its ports.
+
+use twinrail_common::clock;
+use twinrail_control::{Event, PortChange, Seen};
+use twinrail_failover::uplinks::LOOK_EVERY;
+use twinrail_proto::domain::{Name, ResourceKind, UplinkState};
+
+use super::portals;
+use crate::cluster::core::{Core, SharedCore};
+
+pub(crate) async fn watch_ports(core: SharedCore) {
+    let mut every = clock::every(LOOK_EVERY);
+    loop {
+        every.tick().await;
+        let seen: Seen = own_ports(&core).into_iter().map(|(lan, port)| (lan, core.frames.port_state(&port))).collect();
+        core.control.send(Event::Ports(ResourceKind::Lan, seen)).await;
+    }
+}
+
+fn own_ports(core: &Core) -> Vec<(Name, String)> {
+    let state = core.state.read();
+    let lans = state.lans().values();
+    lans.filter_map(|it| Some((it.value.name.clone(), it.value.uplinks.get(&core.own)?.clone()))).collect()
+}
+
+pub fn log(core: &Core, change: &PortChange) {
+    if change.network.kind == ResourceKind::San {
+        return portals::log(core, change);
+    }
+    let lan = &change.network.name;
+    let port = core.state.read().lans().get(lan).and_then(|it| it.value.uplinks.get(&core.own).cloned());
+    match change.state {
+        UplinkState::Up if change.was_in_trouble => {
+            tracing::info!(%lan, port, "the uplink has recovered");
+        }
+        UplinkState::Up => tracing::debug!(%lan, port, "the uplink is up"),
+        UplinkState::Settling => {
+            tracing::info!(%lan, port, "the uplink is up, but gets no new adapters until it is known to work")
+        }
+        state => tracing::warn!(%lan, port, %state, "uplink lost: its adapters move to other directors"),
+    }
+}
