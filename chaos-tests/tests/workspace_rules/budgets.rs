@@ -12,7 +12,7 @@ const MAX_CLUSTERS: [(Tier, usize); 3] = [(Tier::Quick, 12), (Tier::Rest, 232), 
 
 /// The crate, the type, and its number of methods. Lower a limit when methods move to a smaller type.
 const MAX_METHODS: [(&str, &str, usize); 3] =
-    [("node/director", "Cluster", 110), ("node/director", "Core", 107), ("node/agent", "Runner", 26)];
+    [("node/director", "Cluster", 40), ("node/director", "Core", 29), ("node/agent", "Runner", 26)];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Tier {

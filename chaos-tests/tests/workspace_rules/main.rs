@@ -58,12 +58,15 @@ const OTHERS: [(&str, &[&str]); 6] = [
 ];
 
 /// Crates whose modules import each other in one direction.
-const WITHOUT_CIRCLES: [&str; 8] =
-    ["common", "agent", "director", "program", "cli", "control", "failover", "raft-store"];
+const WITHOUT_CIRCLES: [&str; 9] =
+    ["common", "agent", "director", "program", "cli", "control", "status", "failover", "raft-store"];
 
 /// The top-level modules of a crate, from the top down. Each uses only those that follow it.
 const LAYERS_OF_AGENT: [&str; 10] =
     ["run", "directors", "vnic", "device_daemon", "application", "status", "vhba", "message", "error", "state"];
+
+const LAYERS_OF_DIRECTOR: [&str; 9] =
+    ["process", "api", "monitoring", "control", "serving", "cluster", "raft", "reports", "machine"];
 
 /// What decides has no runtime and no randomness of its own.
 const NOT_IN_FAILOVER: [&str; 4] = ["tokio", "rand", "tonic", "datapath-sys"];
@@ -321,17 +324,44 @@ fn modules_import_each_other_in_one_direction() -> Result<()> {
 
 #[test]
 fn the_directories_of_the_agent_are_layers() -> Result<()> {
-    let folder = Path::new(ROOT).join("node/agent/src");
+    check_layers("node/agent/src", &LAYERS_OF_AGENT)
+}
+
+#[test]
+fn the_directories_of_the_director_are_layers() -> Result<()> {
+    check_layers("node/director/src", &LAYERS_OF_DIRECTOR)
+}
+
+/// A method needs no import, so one that a higher layer adds to a shared type would hide a dependency.
+#[test]
+fn the_shared_types_of_the_director_get_their_methods_in_their_own_layers() -> Result<()> {
+    let folder = Path::new(ROOT).join("node/director/src");
+    let homes = [("Core", "cluster"), ("Cluster", "cluster"), ("Consensus", "raft"), ("Reports", "reports")];
+    for (path, text) in sources(&folder)? {
+        for (name, layer) in homes.iter().filter(|(name, _)| text.contains(&format!("\nimpl {name} {{"))) {
+            ensure!(path.starts_with(folder.join(layer)), "{} adds methods to {name}", path.display());
+        }
+    }
+    Ok(())
+}
+
+fn check_layers(folder: &str, layers: &[&str]) -> Result<()> {
+    let root = Path::new(ROOT).join(folder);
     let modules: BTreeMap<Vec<String>, String> =
-        sources(&folder)?.into_iter().map(|(path, text)| (module(&folder, &path), text)).collect();
+        sources(&root)?.into_iter().map(|(path, text)| (module(&root, &path), text)).collect();
     let layer = |module: &[String]| {
-        let position = LAYERS_OF_AGENT.iter().position(|layer| module.first().is_some_and(|top| top == layer));
-        position.with_context(|| format!("{module:?} is in no layer of the agent"))
+        let position = layers.iter().position(|layer| module.first().is_some_and(|top| top == layer));
+        position.with_context(|| format!("{module:?} is in no layer of {folder}"))
     };
     for (name, text) in modules.iter().filter(|(name, _)| !name.is_empty()) {
         let own = layer(name)?;
         for imported in imports(name, text, &modules) {
-            ensure!(layer(&imported)? >= own, "the agent's {name:?} imports {imported:?}, which is above it");
+            ensure!(layer(&imported)? >= own, "in {folder}, {name:?} imports {imported:?}, which is above it");
+        }
+        let code = text.lines().filter(|line| !line.trim_start().starts_with("//"));
+        let above = |line: &str| layers[..own].iter().find(|layer| line.contains(&format!("crate::{layer}::")));
+        if let Some(above) = code.filter_map(above).next() {
+            anyhow::bail!("in {folder}, {name:?} uses {above}, which is above it");
         }
     }
     Ok(())

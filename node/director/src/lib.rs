@@ -50,5 +50,3 @@ pub use crate::process::run::run;
 pub use crate::raft::RaftSettings;
 pub use crate::raft::calls::{CallError, Intent, LeaderRequest, WatchError, new_request_id};
 pub use crate::raft::peers::Vote;
-pub use crate::reports::agents::VhbaReport;
-pub use crate::reports::profiles::missing_luns;

@@ -1,7 +1,10 @@
-//! The cluster's problems and the progress of its tasks, as pure functions of the replicated state and of what the
+//! Whether each profile works, the cluster's problems and the progress of its tasks, as pure functions of the replicated state and of what the
 //! directors observe. The director supplies the observations and the time.
 //!
 //! ```text
+//!   agents' reports ──▶ verdict ──▶ Profile.status
+//!          ┌───────────────┘
+//!          ▼
 //!   state, observed ──▶ machines, paths, profiles ──▶ findings ──▶ list ──▶ API, metrics, webhook
 //!          │             what is wrong now            one for      delays, history
 //!          └──▶ tasks                                 each cause
@@ -14,6 +17,7 @@ mod findings;
 mod graces;
 pub mod key;
 pub mod list;
+pub mod luns;
 mod machines;
 pub mod observed;
 mod paths;
@@ -27,6 +31,7 @@ pub mod tasks;
 mod tests;
 mod tokens;
 mod unobserved;
+pub mod verdict;
 
 use twinrail_proto::domain::Severity;
 use twinrail_proto::grpc::v1::Reason;

@@ -6,14 +6,14 @@ use twinrail_proto::domain::{
     Adapter, AdapterKind, Binding, BindingPhase, MoveState, Name, Profile, ResourceKey, ResourceKind,
 };
 use twinrail_proto::grpc::convert::{adapter_name, resource_name, write_move_problem};
-use twinrail_proto::grpc::v1::Reason;
+use twinrail_proto::grpc::v1::{ProfileState, Reason};
 use twinrail_raft_store::state::{State, Versioned};
 
 use super::findings::{CLUSTER, Finding, Findings, severity_of};
 use super::machines::add_uplink;
 use super::observed::{Application, Cause, LanFault, Observed, ProfileReport, report_of};
 use super::planned::is_under_way;
-use super::tasks::activity;
+use super::verdict::{activity, status};
 
 pub(super) fn check(state: &State, observed: &Observed, findings: &mut Findings) {
     for found in state.profiles().values() {
@@ -40,12 +40,13 @@ pub(super) fn check_in_grace(state: &State, found: &Versioned<Profile>, observed
 /// A word for a profile that no critical problem affects.
 pub fn state_of(found: &Versioned<Profile>, observed: &Observed) -> &'static str {
     let profile = &found.value;
-    match &profile.binding {
-        None => "undeployed",
-        Some(binding) if binding.phase != BindingPhase::Active || profile.unfinished_move().is_some() => "moving",
-        Some(binding) if activity(binding, report_of(&observed.servers, found)).is_some() => "starting",
-        Some(_) if profile.is_stopped() => "stopped",
-        Some(_) => "running",
+    match status(profile, report_of(&observed.servers, found)).state {
+        ProfileState::Undeployed => "undeployed",
+        ProfileState::Leaving => "moving",
+        _ if profile.unfinished_move().is_some() => "moving",
+        ProfileState::Stopped => "stopped",
+        ProfileState::Ready => "running",
+        _ => "starting",
     }
 }
 
@@ -115,7 +116,7 @@ impl Deployed<'_> {
             self.check_report(report, findings);
         }
         // The list shows this only if it lasts, and no other problem explains it.
-        let activity = activity(self.binding, report);
+        let activity = activity(self.profile, report);
         if let Some(activity) = activity.filter(|_| !report.is_some_and(ProfileReport::waits_for_profile)) {
             let text = format!("profile {} is not available yet: {activity}", self.profile.name);
             findings

@@ -3,12 +3,13 @@
 use std::time::Duration;
 
 use twinrail_failover::spares::LONG_GRACE;
-use twinrail_proto::domain::{Binding, BindingPhase, Goal, MoveState, Name, Profile, ResourceKind, Revision, Task};
+use twinrail_proto::domain::{Binding, Goal, MoveState, Name, Profile, ResourceKind, Revision, Task};
 use twinrail_proto::grpc::convert::write_move_problem;
-use twinrail_proto::grpc::v1::{Reason, TaskAction};
+use twinrail_proto::grpc::v1::{ProfileState, Reason, TaskAction};
 use twinrail_raft_store::state::State;
 
-use super::observed::{Application, Cause, Observed, ProfileReport, report_of};
+use super::observed::{Cause, Observed, ProfileReport, report_of};
+use super::verdict::{ProfileStatus, activity, status};
 
 /// How long a profile may wait on its new server for the agent or a device. The server limits a service's start itself.
 const ARRIVAL_TIMEOUT: Duration = Duration::from_secs(60);
@@ -97,27 +98,12 @@ fn has_arrived(state: &State, goal: &Goal) -> bool {
     binding_of(state, goal).is_some_and(|binding| goal.target() == Some(&binding.server))
 }
 
-/// What a deployed profile is doing, unless it is ready on its server.
-pub(super) fn activity(binding: &Binding, report: Option<&ProfileReport>) -> Option<String> {
-    let server = &binding.server;
-    if binding.phase != BindingPhase::Active {
-        return Some(format!("leaving server {server}"));
-    }
-    match report.map(|report| &report.application) {
-        None | Some(Application::Unreported) => Some(format!("waiting for a report from server {server}")),
-        Some(Application::Busy { step, waits_for: _ }) => Some(format!("at step `{step}` on server {server}")),
-        Some(Application::Failed { .. }) => Some(format!("failed on server {server}")),
-        Some(Application::Ready) if report?.faults.is_empty() => None,
-        Some(Application::Ready) => Some(format!("waiting for its adapters on server {server}")),
-    }
-}
-
 /// `waited`: for how long the profile has been on its target without being ready.
 pub fn of_profile(goal: &Goal, profile: &Profile, report: Option<&ProfileReport>, waited: Duration) -> Progress {
     let Some(binding) = &profile.binding else {
         return Progress::Failed(Cause::new(Reason::TaskCancelled, "the profile is no longer deployed"));
     };
-    let activity = activity(binding, report);
+    let activity = activity(profile, report);
     if let Some(record) = profile.unfinished_move().filter(|record| record.state == MoveState::Returning) {
         let cause = record.problem.as_ref().map(|problem| write_move_problem(problem).into());
         return Progress::Unfinished(format!("returning to server {}", record.from), cause);
@@ -127,41 +113,23 @@ pub fn of_profile(goal: &Goal, profile: &Profile, report: Option<&ProfileReport>
             if binding.prepared.is_some() { "waiting for the guest to migrate" } else { "preparing to leave" };
         return Progress::Unfinished(activity.unwrap_or(waiting.to_owned()), None);
     }
-    let obstacle = obstacle(profile, binding, report);
+    let status = status(profile, report);
+    let has_failed = has_failed(&status, report);
     // A move with a record ends with that record.
     let is_recorded = profile.unfinished_move().is_some();
     // A diskless server is silent while it starts the profile's kernel.
     let timeout = if profile.boots() { LONG_GRACE } else { ARRIVAL_TIMEOUT };
-    match (activity, obstacle) {
+    match (activity, status.cause) {
         (None, _) if !is_recorded => Progress::Succeeded,
-        (_, Some(cause)) if !is_recorded && (report.is_some_and(has_failed) || waited >= timeout) => {
-            Progress::Failed(cause)
-        }
+        (_, Some(cause)) if !is_recorded && (has_failed || waited >= timeout) => Progress::Failed(cause),
         (activity, obstacle) => Progress::Unfinished(activity.unwrap_or("finishing".to_owned()), obstacle),
     }
 }
 
-fn has_failed(report: &ProfileReport) -> bool {
+/// Whether waiting is useless. The agent tries to create a device again only after the next change.
+fn has_failed(status: &ProfileStatus, report: Option<&ProfileReport>) -> bool {
     let is_final = |fault: &Cause| matches!(fault.reason(), Reason::DeviceNameTaken | Reason::DeviceFailed);
-    matches!(report.application, Application::Failed { .. }) || report.faults.values().any(is_final)
-}
-
-fn obstacle(profile: &Profile, binding: &Binding, report: Option<&ProfileReport>) -> Option<Cause> {
-    let silent =
-        || Cause::new(Reason::AgentNotAttached, format!("server {} has not reported the profile", binding.server));
-    let Some(report) = report else { return Some(silent()) };
-    for adapter in profile.adapters() {
-        if let Some(fault) = report.faults.get(&adapter.id) {
-            let text = if fault.text.is_empty() { "the server has not created the device" } else { &fault.text };
-            return Some(Cause::new(fault.reason(), format!("{}/{}: {text}", profile.name, adapter.name)));
-        }
-    }
-    match &report.application {
-        Application::Ready => None,
-        Application::Unreported => Some(silent()),
-        Application::Busy { step: _, waits_for } => waits_for.clone(),
-        Application::Failed { cause, gave_up: _ } => Some(cause.clone()),
-    }
+    status.state == ProfileState::Failed || report.is_some_and(|report| report.faults.values().any(is_final))
 }
 
 /// The calls that the cluster would accept for this task now.

@@ -38,5 +38,5 @@ mod write_gate;
 pub use passthrough::{Completion, ScsiDevice};
 pub use prepared::Requested;
 pub use status::{Counts, DiskState, Outage, Path};
-pub use unit::{Unit, is_worldwide, volume_name};
+pub use unit::Unit;
 pub use vhba::{Changed, Vhba, VhbaConfig};

@@ -7,9 +7,8 @@ use serde::{Deserialize, Serialize};
 use tokio::process::Command;
 use tokio::time::{Instant, sleep, timeout};
 use twinrail_common::status::reason::problem;
-use twinrail_proto::domain::MountOption;
+use twinrail_proto::domain::{MountOption, is_worldwide};
 use twinrail_proto::grpc::v1::{Problem, Reason};
-use twinrail_storage::disks::is_worldwide;
 
 use super::command::{QUERY_TIMEOUT, tool};
 use super::contents::{self, FileSystem};

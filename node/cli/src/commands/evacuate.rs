@@ -161,7 +161,8 @@ async fn wait_for_all(session: &Session, moves: &mut [Move]) -> Result<(), Failu
     }
     let (mut deadline, mut problems, mut has_failed) = (Deadline::new(session), Vec::new(), false);
     for (it, change) in moves.iter_mut().zip(changes) {
-        let result = settle_until(session, &it.profile, change, &Goal::On(it.target.clone()), &mut deadline).await;
+        let goal = Goal::On(it.target.clone());
+        let result = settle_until(session, &it.profile, change, &goal, it.outcome.as_ref(), &mut deadline).await;
         has_failed |= matches!(result, Err(Failure::Stopped(_)));
         match result {
             Ok(profile) => {

@@ -14,14 +14,13 @@ use twinrail_proto::grpc::v1;
 use twinrail_raft_store::state::{Operation, State, Versioned, VhbaSpec, VnicSpec};
 
 use super::call::{ChangeHead, Head};
-use super::device::add_initiator_name;
 use super::input::{read_vhba, read_vnic};
 use super::page::{Page, Pager};
 use super::resource::{Changed, checked, event_of, not_found};
 use super::update::Update;
 use super::{Api, status};
-use crate::raft::calls::CallError;
-use crate::raft::calls::Intent;
+use crate::raft::calls::{CallError, Intent};
+use crate::serving::homes::{rescan_at_home, try_duplicate_login};
 
 /// What stands for all profiles in a list (AIP-159).
 const ALL_PROFILES: &str = "profiles/-";
@@ -198,7 +197,7 @@ impl Api {
             let problem = format!("{name} has no home: its profile is not deployed, or no director can serve it");
             return Err(status::of_call(CallError::InvalidTarget(problem)));
         };
-        self.cluster.rescan_vhba(AdapterId(vhba.adapter_id), &home).await.map_err(status::of_call)?;
+        rescan_at_home(&self.cluster, AdapterId(vhba.adapter_id), &home).await.map_err(status::of_call)?;
         self.add_session(&mut vhba).await;
         Ok(vhba)
     }
@@ -226,7 +225,7 @@ impl Api {
                 "{profile}/{name} has no working session; see `twinrail vhba show {profile}/{name}`"
             ));
         }
-        self.cluster.test_duplicate_login(AdapterId(vhba.adapter_id), &director).await.map_err(status::of_call)
+        try_duplicate_login(&self.cluster, AdapterId(vhba.adapter_id), &director).await.map_err(status::of_call)
     }
 
     async fn find_adapter<T: AdapterResource>(
@@ -362,11 +361,10 @@ impl Api {
         modified: Revision,
     ) -> T::Message {
         let mut message = adapter.write(&profile.name, modified);
-        let Parts { id, home, network, device } = T::parts(&mut message);
-        *device = self.device(state, profile, id, home, network);
+        let Parts { id, device, .. } = T::parts(&mut message);
+        *device = self.device(state, profile, id);
         if let Some(vhba) = T::as_vhba(&mut message) {
-            add_initiator_name(state, vhba);
-            profile.binding.iter().for_each(|binding| self.add_report(state, vhba, &binding.server));
+            self.add_disks(state, profile, vhba);
         }
         message
     }

@@ -16,7 +16,7 @@ impl Api {
     /// The caller must not hold the state lock.
     pub fn bandwidth(&self, link: &Link) -> v1::LinkBandwidth {
         let (state, narrow) = (self.cluster.local_state(), |mbps| u32::try_from(mbps).unwrap_or(u32::MAX));
-        let speed_mbps = self.cluster.link_speed(&state, link).unwrap_or(0);
+        let speed_mbps = self.cluster.core().reports.link_speed(&state, link).unwrap_or(0);
         let (reservable_mbps, guaranteed_mbps) = (narrow(reservable(speed_mbps)), narrow(state.guaranteed_on(link)));
         v1::LinkBandwidth { speed_mbps, reservable_mbps, guaranteed_mbps }
     }

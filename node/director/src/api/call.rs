@@ -10,19 +10,17 @@ use twinrail_proto::domain::{Name, Role};
 use twinrail_proto::grpc::convert::clip;
 use twinrail_proto::grpc::v1;
 use twinrail_raft_store::state::{Applied, Change, Effect, RequestId, State};
+use twinrail_status::tasks::{task_at, task_name};
 
 use super::gate::Admitted;
 use super::{Api, status};
 use crate::cluster::calls::cluster::StateRef;
 use crate::cluster::calls::leader::digest;
-use crate::control::inspection::Checked;
-use crate::control::inspection::GuardError;
+use crate::control::inspection::guard::call_checked;
+use crate::control::inspection::{Checked, GuardError};
 use crate::machine::access::caller::Caller;
 use crate::machine::access::permission::Permission;
-use crate::raft::calls::Intent;
-use crate::raft::calls::LeaderRequest;
-use crate::raft::calls::new_request_id;
-use twinrail_status::tasks::{task_at, task_name};
+use crate::raft::calls::{Intent, LeaderRequest, new_request_id};
 
 /// The default deadline of a call, which is longer than an election.
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(10);
@@ -111,7 +109,7 @@ impl Api {
             _ => None,
         };
         let request = LeaderRequest { intent, request_id, actor, validate_only, asked, permit };
-        let mut checked = self.cluster.call_checked(request, force, deadline).await.map_err(|error| match error {
+        let mut checked = call_checked(&self.cluster, request, force, deadline).await.map_err(|error| match error {
             GuardError::Call(error) => status::of_call(error),
             GuardError::Blocked(blockers) => status::blocked(&blockers),
         })?;
@@ -119,7 +117,7 @@ impl Api {
         if let Some(goal) = goal {
             let revision = checked.applied.revision;
             let within = deadline.saturating_duration_since(Instant::now()).min(TASK_LOOKUP);
-            if tokio::time::timeout(within, self.cluster.applied(revision)).await.is_ok() {
+            if tokio::time::timeout(within, self.cluster.core().consensus.applied(revision)).await.is_ok() {
                 checked.task = task_at(&self.cluster.local_state(), revision, goal.subject());
             }
         }

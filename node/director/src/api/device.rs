@@ -2,81 +2,104 @@
 //! from the homes of vHBAs.
 
 use twinrail_common::status::reason::{reason_if, reason_of};
-use twinrail_proto::domain::{AdapterId, AdapterKind, Name, Profile, Rail, ResourceKey, ResourceKind, SanKind};
+use twinrail_proto::domain::{AdapterId, AdapterKind, Name, Profile, Rail, ResourceKey, ResourceKind, SanKind, Vnic};
 use twinrail_proto::grpc::convert::{
-    Path, Problems, adapter_name, etag, parse_reference, resource_name, write_restrictions,
+    Path, Problems, Stamp, adapter_name, parse_reference, resource_name, write_profile, write_restrictions,
 };
 use twinrail_proto::grpc::internal::v1 as internal;
-use twinrail_proto::grpc::v1;
-use twinrail_proto::grpc::v1::Reason;
+use twinrail_proto::grpc::v1::{self, Reason};
 use twinrail_raft_store::state::State;
+use twinrail_status::luns::write_refusal;
+use twinrail_status::observed::Cause;
+use twinrail_status::verdict;
 use twinrail_storage::san::iscsi::initiator_name;
 
 use super::Api;
 use super::bandwidth::guarantee_problem;
 use super::call::Head;
-use crate::reports::agents::VhbaReport;
-use crate::reports::profiles::missing_luns;
-use crate::serving::servers::lun_rules::write_refusal;
+use crate::control::inspection::inspect::count_drops;
+use crate::control::inspection::moves::blockers_of;
+use crate::serving::homes::vhba_session;
+use crate::serving::traffic::gather::traffic_of_adapter;
 
 impl Api {
-    /// Of an adapter of this profile.
-    pub fn device(
-        &self,
-        state: &State,
-        profile: &Profile,
-        adapter: AdapterId,
-        home: Option<&v1::Home>,
-        network: &str,
-    ) -> Option<v1::Device> {
+    /// A profile with its devices and its status. It may be newer than `state`, in the response to a change.
+    pub fn show_profile(&self, state: &State, profile: &Profile, stamp: Stamp) -> v1::Profile {
+        let reports = &self.cluster.core().reports;
+        let mut message = write_profile(profile, stamp);
+        for (vnic, shown) in profile.vnics.values().zip(message.vnics.values_mut()) {
+            shown.device = self.device(state, profile, vnic.id);
+        }
+        for (vhba, shown) in profile.vhbas.values().zip(message.vhbas.values_mut()) {
+            shown.device = self.device(state, profile, vhba.id);
+            self.add_disks(state, profile, shown);
+        }
+        let (Some(binding), Some(shown)) = (&profile.binding, &mut message.binding) else {
+            return v1::Profile { status: Some(verdict::status(profile, None).into()), ..message };
+        };
+        let server = &binding.server;
+        if let Some(known) = state.servers().get(server) {
+            shown.set_server_state(reports.server_state(&known.value));
+        }
+        if let Some((live, target)) = shown.live_move.as_mut().zip(profile.prepared()) {
+            live.problem = reports.preparation_problem(target);
+            live.ready = live.problem.is_none();
+        }
+        let application = reports.application_status(state, profile, stamp.modified);
+        let report = reports.profile_report(state, (profile, stamp.modified), server, application.as_ref());
+        let doubt = profile.adapters().find_map(|adapter| reports.doubt_about(server, &adapter));
+        let doubt = doubt.or_else(|| reports.contact_problem(server).map(Cause::from));
+        let status = verdict::status_or(profile, doubt.map_or(Ok(&report), Err));
+        v1::Profile { application, status: Some(status.into()), outage: reports.outage_of(&profile.name), ..message }
+    }
+
+    /// `None` if the profile is not deployed.
+    pub fn device(&self, state: &State, profile: &Profile, id: AdapterId) -> Option<v1::Device> {
+        let reports = &self.cluster.core().reports;
         let binding = profile.binding.as_ref()?;
-        let name = binding.renamed.adapters.get(&adapter).map(Name::to_string).unwrap_or_default();
-        let vnic = profile.vnics.values().find(|it| it.id == adapter);
-        let warnings = vnic.map(|vnic| {
-            let name = adapter_name(&profile.name, AdapterKind::Vnic, &vnic.name);
-            self.warnings(&name, home, network, vnic.settings.mtu.get().into())
-        });
-        let guarantee_problem = guarantee_problem(state, adapter);
+        let adapter = profile.adapters().find(|adapter| adapter.id == id)?;
+        let doubt = reports.doubt_about(&binding.server, &adapter).map(|cause| (v1::DeviceState::Pending, cause));
+        let is_known = doubt.is_none();
+        let fault =
+            doubt.or_else(|| verdict::device_fault(profile, id, &reports.adapter_facts(&binding.server, &adapter)));
+        let (device_state, cause) = fault.unwrap_or((v1::DeviceState::Up, Cause::new(Reason::Unspecified, "")));
+        let is_forwarded = is_known && cause.reason() != Reason::NoHome;
         Some(v1::Device {
-            name,
-            warnings: warnings.unwrap_or_default(),
-            guarantee_problem,
-            ..self.device_on(&binding.server, adapter, home, network)
+            name: binding.renamed.adapters.get(&id).map(Name::to_string).unwrap_or_default(),
+            state: device_state.into(),
+            reason: cause.reason().into(),
+            problem: cause.text,
+            carrier: reports.agents.carrier(&binding.server, id).filter(|_| is_forwarded),
+            warnings: profile
+                .vnics
+                .values()
+                .filter(|vnic| vnic.id == id)
+                .flat_map(|vnic| self.lan_warnings(profile, vnic))
+                .collect(),
+            guarantee_problem: guarantee_problem(state, id),
+            ..Default::default()
         })
     }
 
-    /// For all adapters of a profile that was written already.
-    pub fn add_devices(&self, state: &State, profile: &mut v1::Profile) {
-        profile.vhbas.values_mut().for_each(|vhba| add_initiator_name(state, vhba));
-        let Some(binding) = &mut profile.binding else { return };
-        let Some(server) = parse(ResourceKind::Server, &binding.server) else { return };
-        if let Some(known) = state.servers().get(&server) {
-            binding.set_server_state(self.cluster.server_state(&known.value));
+    fn lan_warnings(&self, profile: &Profile, vnic: &Vnic) -> Vec<v1::Problem> {
+        let reports = &self.cluster.core().reports;
+        let lan = resource_name(ResourceKind::Lan, &vnic.settings.lan);
+        let of_port =
+            vnic.home.director.as_ref().map(|home| reports.port_problems(home, &lan, vnic.settings.mtu.get().into()));
+        let of_probes = reports.vlan_problems(&adapter_name(&profile.name, AdapterKind::Vnic, &vnic.name));
+        [of_port.unwrap_or_default(), of_probes].concat()
+    }
+
+    /// Adds a vHBA's initiator name, and the LUNs and the path that its server reports.
+    pub fn add_disks(&self, state: &State, profile: &Profile, shown: &mut v1::Vhba) {
+        let Some(vhba) = profile.vhba_with_id(AdapterId(shown.adapter_id)) else { return };
+        if let Some(SanKind::Iscsi { login, .. }) = state.sans().get(&vhba.san).map(|san| &san.value.kind) {
+            shown.initiator_name = initiator_name(login.initiator_prefix.as_deref(), vhba.wwpn);
         }
-        // The response to a change may be newer than the state, and then no report applies to it.
-        let found = parse(ResourceKind::Profile, &profile.name).and_then(|it| state.profiles().get(&it));
-        let is_current = found.is_some_and(|it| etag(it.modified) == profile.etag);
-        let target = found.filter(|_| is_current).and_then(|it| it.value.prepared());
-        if let Some((live, target)) = binding.live_move.as_mut().zip(target) {
-            live.problem = self.cluster.preparation_problem(target);
-            live.ready = live.problem.is_none();
-        }
-        profile.outage = found.and_then(|found| self.cluster.outage_of(&found.value.name));
-        let status = found.and_then(|it| self.cluster.application_status(state, it));
-        profile.application = status.map(|it| if is_current { it } else { Default::default() });
-        for vnic in profile.vnics.values_mut() {
-            let name = vnic.device.take().unwrap_or_default().name;
-            let device = self.device_on(&server, AdapterId(vnic.adapter_id), vnic.home.as_ref(), &vnic.lan);
-            let warnings = self.warnings(&vnic.name, vnic.home.as_ref(), &vnic.lan, vnic.mtu());
-            let guarantee_problem = guarantee_problem(state, AdapterId(vnic.adapter_id));
-            vnic.device = Some(v1::Device { name, warnings, guarantee_problem, ..device });
-        }
-        for vhba in profile.vhbas.values_mut() {
-            let name = vhba.device.take().unwrap_or_default().name;
-            let device = self.device_on(&server, AdapterId(vhba.adapter_id), vhba.home.as_ref(), &vhba.san);
-            let guarantee_problem = guarantee_problem(state, AdapterId(vhba.adapter_id));
-            vhba.device = Some(v1::Device { name, guarantee_problem, ..device });
-            self.add_report(state, vhba, &server);
+        let agents = &self.cluster.core().reports.agents;
+        if let Some(report) = profile.binding.as_ref().and_then(|binding| agents.vhba(&binding.server, vhba.id)) {
+            shown.luns = report.luns.into_iter().map(|lun| write_lun(lun, state, profile, vhba.id)).collect();
+            shown.path = Some(write_path(report.path, shown.home.as_ref()));
         }
     }
 
@@ -84,7 +107,7 @@ impl Api {
     pub(crate) async fn add_blockers(&self, head: &Head, profile: &mut v1::Profile) {
         let pending = profile.binding.as_mut().filter(|it| it.pending);
         if let Some((binding, name)) = pending.zip(parse(ResourceKind::Profile, &profile.name)) {
-            binding.blockers = self.cluster.blockers_of(&name, head.deadline()).await;
+            binding.blockers = blockers_of(&self.cluster, &name, head.deadline()).await;
         }
     }
 
@@ -101,7 +124,7 @@ impl Api {
     pub(crate) async fn add_drops(&self, id: AdapterId, home: Option<&v1::Home>, device: &mut Option<v1::Device>) {
         if let Some((device, home)) =
             device.as_mut().zip(home.and_then(|it| parse(ResourceKind::Director, &it.director)))
-            && let Some(drops) = self.cluster.count_drops(id, &home).await
+            && let Some(drops) = count_drops(&self.cluster, id, &home).await
         {
             (device.wrong_mac_frames, device.wrong_vlan_frames) = (drops.wrong_mac, drops.wrong_vlan);
             device.restricted_frames = drops.restricted;
@@ -113,38 +136,17 @@ impl Api {
         if let Some((device, home)) =
             device.as_mut().zip(home.and_then(|it| parse(ResourceKind::Director, &it.director)))
         {
-            device.traffic = self.cluster.adapter_traffic(id, &home).await.map(Box::new);
-        }
-    }
-
-    /// What the agent of its server says of a vHBA.
-    pub fn add_report(&self, state: &State, vhba: &mut v1::Vhba, server: &Name) {
-        let adapter = AdapterId(vhba.adapter_id);
-        let profile = state.adapter(adapter).map(|(profile, _)| profile);
-        if let Some(VhbaReport { luns, path }) = self.cluster.vhba(server, adapter) {
-            let held = luns
-                .iter()
-                .find(|lun| matches!(lun.reason(), Reason::LunMissing | Reason::VolumeChanged | Reason::ClaimPending));
-            let held = held.map(|lun| (lun.reason(), format!("LUN {}: {}", lun.lun, lun.problem)));
-            vhba.luns = luns.into_iter().map(|lun| write_lun(lun, state, profile, adapter)).collect();
-            vhba.path = Some(write_path(path, vhba.home.as_ref()));
-            if let Some((reason, problem)) = held.or(not_shown(vhba).map(|text| (Reason::LunMissing, text)))
-                && let Some(device) = vhba.device.as_mut().filter(|it| it.state() == v1::DeviceState::Up)
-            {
-                device.set_state(v1::DeviceState::Pending);
-                device.set_reason(reason);
-                device.problem = problem;
-            }
+            device.traffic = traffic_of_adapter(&self.cluster, id, &home).await.map(Box::new);
         }
     }
 
     /// What its home says of a vHBA's session.
     pub(crate) async fn add_session(&self, vhba: &mut v1::Vhba) {
-        let stands_in = self.cluster.stands_in_for(AdapterId(vhba.adapter_id));
+        let stands_in = self.cluster.core().reports.stands_in_for(AdapterId(vhba.adapter_id));
         let home = if stands_in { Some(self.cluster.own().clone()) } else { home_director(vhba.home.as_ref()) };
         let Some(home) = home else { return };
         let director = resource_name(ResourceKind::Director, &home);
-        let session = self.cluster.vhba_session(AdapterId(vhba.adapter_id), &home).await;
+        let session = vhba_session(&self.cluster, AdapterId(vhba.adapter_id), &home).await;
         vhba.session = Some(match session {
             Ok(session) => write_session(session, director),
             Err(problem) => {
@@ -188,7 +190,8 @@ impl Api {
     /// Warns about the disks that another profile also has. The caller must not hold the state lock.
     pub(crate) fn add_shared_disks(&self, vhba: &mut v1::Vhba) {
         if let Some(device) = &mut vhba.device {
-            device.warnings = self.cluster.shared_disks(&self.cluster.local_state(), AdapterId(vhba.adapter_id));
+            device.warnings =
+                self.cluster.core().reports.shared_disks(&self.cluster.local_state(), AdapterId(vhba.adapter_id));
         }
     }
 
@@ -197,42 +200,6 @@ impl Api {
         if let (Some(device), Some(key)) = (waiting(device, Reason::NoHome), key_of(network)) {
             device.problem = self.cluster.why_homeless(&key);
         }
-    }
-
-    fn warnings(&self, vnic: &str, home: Option<&v1::Home>, lan: &str, mtu: u32) -> Vec<v1::Problem> {
-        let home = home.and_then(|it| parse(ResourceKind::Director, &it.director));
-        let of_port = home.map(|home| self.cluster.port_problems(&home, lan, mtu)).unwrap_or_default();
-        [of_port, self.cluster.vlan_problems(vnic)].concat()
-    }
-
-    fn device_on(&self, server: &Name, adapter: AdapterId, home: Option<&v1::Home>, network: &str) -> v1::Device {
-        let is_in_grace = self.cluster.serves_in_grace(server, adapter, home_director(home).as_ref());
-        let no_quorum = self.cluster.quorum_problem().filter(|_| !is_in_grace);
-        if let Some(problem) = no_quorum.or_else(|| self.cluster.contact_problem(server)) {
-            return write_device(v1::DeviceState::Pending, problem);
-        }
-        let has_home = is_in_grace || !is_homeless(home) && !self.is_carried_by_nobody(home, network);
-        let device = match self.cluster.device_fault(server, adapter, has_home) {
-            Some((state, problem)) if problem.reason() == Reason::NoHome => return write_device(state, problem),
-            Some((state, problem)) => write_device(state, problem),
-            None => write_device(v1::DeviceState::Up, v1::Problem::default()),
-        };
-        v1::Device { carrier: self.cluster.carrier(server, adapter), ..device }
-    }
-
-    /// It stays with a home that is dead, or whose port on the LAN is lost, where no other director can take it.
-    fn is_carried_by_nobody(&self, home: Option<&v1::Home>, network: &str) -> bool {
-        let director = home_director(home);
-        director.zip(key_of(network)).is_some_and(|(director, network)| self.cluster.is_no_home(&director, &network))
-    }
-}
-
-pub(super) fn add_initiator_name(state: &State, vhba: &mut v1::Vhba) {
-    let san = parse(ResourceKind::San, &vhba.san).and_then(|name| state.sans().get(&name));
-    if let Some(SanKind::Iscsi { login, .. }) = san.map(|found| &found.value.kind)
-        && let Ok(wwpn) = vhba.wwpn.parse()
-    {
-        vhba.initiator_name = initiator_name(login.initiator_prefix.as_deref(), wwpn);
     }
 }
 
@@ -246,18 +213,6 @@ fn home_director(home: Option<&v1::Home>) -> Option<Name> {
     parse(ResourceKind::Director, &home?.director)
 }
 
-fn is_homeless(home: Option<&v1::Home>) -> bool {
-    home.is_none_or(|it| it.director.is_empty())
-}
-
-/// The LUNs that the vHBA's server is to get and the SAN does not show, and what to do.
-fn not_shown(vhba: &v1::Vhba) -> Option<String> {
-    let is_presented = |number| vhba.luns.iter().any(|lun| lun.lun == number);
-    let missing = missing_luns(&vhba.wwpn, vhba.lun_mask.iter().copied(), is_presented)?;
-    let name = vhba.name.trim_start_matches("profiles/").replace("/vhbas/", "/");
-    Some(format!("{missing}: fix the mapping on the array, then run `twinrail vhba rescan {name}`"))
-}
-
 /// The device, if it waits for that.
 fn waiting(device: &mut Option<v1::Device>, reason: Reason) -> Option<&mut v1::Device> {
     device.as_mut().filter(|it| it.reason() == reason)
@@ -268,13 +223,9 @@ pub(super) fn parse(kind: ResourceKind, name: &str) -> Option<Name> {
     parse_reference(kind, name, &Path::Root("name"), &mut Problems::default())
 }
 
-fn write_device(state: v1::DeviceState, v1::Problem { reason, text }: v1::Problem) -> v1::Device {
-    v1::Device { state: state.into(), problem: text, reason, ..Default::default() }
-}
-
-fn write_lun(mut lun: internal::Lun, state: &State, profile: Option<&Profile>, adapter: AdapterId) -> v1::VhbaLun {
+fn write_lun(mut lun: internal::Lun, state: &State, profile: &Profile, adapter: AdapterId) -> v1::VhbaLun {
     if lun.problem.is_empty()
-        && let Some(cause) = profile.and_then(|profile| write_refusal(state, profile, adapter, &lun))
+        && let Some(cause) = write_refusal(state, profile, adapter, &lun)
     {
         lun.problem = format!("writes fail: {cause}");
         lun.set_reason(Reason::DiskHasWriter);
@@ -297,8 +248,8 @@ fn write_lun(mut lun: internal::Lun, state: &State, profile: Option<&Profile>, a
         has_key: _,
     } = lun;
     let reason = reason_of(reason, &problem).into();
-    let writer = profile.and_then(|profile| profile.lun_record(adapter, lun)).is_some_and(|record| record.is_writer);
-    let shared = profile.is_some_and(|profile| profile.shares_lun(adapter, lun));
+    let writer = profile.lun_record(adapter, lun).is_some_and(|record| record.is_writer);
+    let shared = profile.shares_lun(adapter, lun);
     v1::VhbaLun { lun, octets, block_length, product, read_only, export, device, problem, reason, writer, shared }
 }
 
@@ -376,17 +327,6 @@ fn write_session(session: internal::VhbaSession, director: String) -> v1::VhbaSe
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn a_lun_that_the_san_does_not_show_is_named() {
-        let lun = |lun| v1::VhbaLun { lun, ..Default::default() };
-        let name = "profiles/db/vhbas/hba0".to_owned();
-        let vhba = v1::Vhba { name, wwpn: "50:01".into(), luns: vec![lun(0), lun(7)], ..Default::default() };
-        assert_eq!(not_shown(&vhba), None, "all that there are");
-        assert_eq!(not_shown(&v1::Vhba { lun_mask: vec![7], ..vhba.clone() }), None);
-        let said = not_shown(&v1::Vhba { lun_mask: vec![0, 3, 9], ..vhba }).unwrap();
-        assert!(said.contains("50:01 sees no LUN 3, 9") && said.contains("rescan db/hba0"), "{said}");
-    }
 
     #[test]
     fn a_path_to_nobody_names_no_rail() {

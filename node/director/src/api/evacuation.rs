@@ -116,7 +116,7 @@ impl Api {
     ) -> Result<Plan, Status> {
         [server].into_iter().chain(target).try_for_each(|name| require_server(state, name))?;
         let selection = select(state, head, server, |binding| binding.server == *server)?;
-        let agents = self.cluster.running_agents(state);
+        let agents = self.cluster.core().reports.running_agents(state);
         let fleet = fleet(state, &agents);
         let moves_to = |to: Option<&Name>| fitting(fleet.evacuate(&selection.remaining, to), to);
         // A retry continues with the dedicated spare of the first attempt, which is no longer empty.
@@ -134,7 +134,7 @@ impl Api {
                 && (!binding.is_leaving() || binding.target() == Some(server))
         };
         let Selection { replayed, remaining, .. } = select(state, head, server, is_away)?;
-        let agents = self.cluster.running_agents(state);
+        let agents = self.cluster.core().reports.running_agents(state);
         Ok(Plan { replayed, moves: fitting(fleet(state, &agents).evacuate(&remaining, Some(server)), Some(server))? })
     }
 }

@@ -16,8 +16,12 @@ const MOST_NAMED: usize = 20;
 
 impl Api {
     pub fn grace_status(&self, state: &State) -> v1::GraceStatus {
-        let quorum_lost = !self.cluster.has_quorum_lease();
-        let graces = if quorum_lost { self.cluster.graces_left(state) } else { self.cluster.usable_graces(state) };
+        let quorum_lost = !self.cluster.core().reports.has_quorum_lease();
+        let graces = if quorum_lost {
+            self.cluster.core().reports.graces_left(state)
+        } else {
+            self.cluster.core().reports.usable_graces(state)
+        };
         let deployed = state.profiles().iter().filter(|(_, profile)| profile.value.binding.is_some());
         let stopping: Vec<&Name> = deployed.map(|(name, _)| name).filter(|name| !graces.contains_key(*name)).collect();
         let named = stopping.iter().take(MOST_NAMED).map(|name| resource_name(ResourceKind::Profile, name));
@@ -46,7 +50,7 @@ impl Api {
         let (name, _) = addressed(kind, name, "")?;
         let machine = ResourceKey { kind, name };
         let is_replaced = kind == ResourceKind::Server && self.cluster.local_state().has_former_machine(&machine.name);
-        if !force && !is_replaced && self.cluster.reaches(&machine) {
+        if !force && !is_replaced && self.cluster.core().reports.reaches(&machine) {
             let problem =
                 format!("{} '{}' is not off: it answers on a rail; power it off first", kind.noun(), machine.name);
             return Err(status::of_call(CallError::InvalidTarget(problem)));

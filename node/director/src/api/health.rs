@@ -20,7 +20,7 @@ pub(crate) async fn report_health(core: SharedCore, reporter: HealthReporter) {
         every.tick().await;
         let leased = core.control.lease_left().is_some();
         let in_grace = || core.control.read(|control| control.has_server_leases());
-        let now = (core.leader().is_some() && leased, (leased || in_grace()) && core.frames.is_serving());
+        let now = (core.consensus.leader().is_some() && leased, (leased || in_grace()) && core.frames.is_serving());
         if said == Some(now) {
             continue;
         }

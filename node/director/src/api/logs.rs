@@ -6,12 +6,13 @@ use twinrail_proto::grpc::convert::{Path, parse_optional_reference, parse_refere
 use twinrail_proto::grpc::internal::v1::inspect_server_response::Contact;
 use twinrail_proto::grpc::internal::v1::{Inspection, LogExcerpt, LogQuery};
 use twinrail_proto::grpc::v1;
+use twinrail_status::observed::printable;
 
 use super::Api;
 use super::call::Head;
 use super::evacuation::require_server;
 use super::resource::{checked, not_found};
-use twinrail_status::observed::printable;
+use crate::control::inspection::inspect::inspect_server;
 
 const DEFAULT_ENTRIES: u32 = 100;
 const MAX_ENTRIES: u32 = 1_000;
@@ -63,7 +64,7 @@ fn response(server: &Name, LogExcerpt { entries, position, truncated, problem }:
 
 async fn ask(api: &Api, server: &Name, query: LogQuery) -> LogExcerpt {
     let position = query.after;
-    let answer = api.cluster.inspect(server, Inspection { log: Some(query), ..Inspection::default() }).await;
+    let answer = inspect_server(&api.cluster, server, Inspection { log: Some(query), ..Inspection::default() }).await;
     let problem = match answer.contact() {
         Contact::Inspected | Contact::NoAnswer => "the agent does not answer",
         Contact::Silent | Contact::Recent => "the server is offline, or its agent is not attached",

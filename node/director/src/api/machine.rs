@@ -19,16 +19,17 @@ impl Api {
     pub fn with_condition(&self, mut message: v1::Server) -> v1::Server {
         let known = |name| self.cluster.local_state().servers().get(&name).map(|it| it.value.clone());
         if let Some(server) = parse(ResourceKind::Server, &message.name).and_then(known) {
-            message.set_state(self.cluster.server_state(&server));
-            message.paths = server.rails.map(|_| self.cluster.server_paths(&server.name)).unwrap_or_default();
+            message.set_state(self.cluster.core().reports.server_state(&server));
+            message.paths =
+                server.rails.map(|_| self.cluster.core().reports.server_paths(&server.name)).unwrap_or_default();
             message.bandwidth = Some(self.bandwidth(&Link::ServerRail(server.name.clone())));
-            message.version = self.cluster.server_version(&server.name);
-            message.watchdog = self.cluster.core().agents.watchdog(&server.name);
-            message.memory_bytes = self.cluster.core().agents.memory(&server.name).unwrap_or(0);
+            message.version = self.cluster.core().reports.agents.version(&server.name);
+            message.watchdog = self.cluster.core().reports.agents.watchdog(&server.name);
+            message.memory_bytes = self.cluster.core().reports.agents.memory(&server.name).unwrap_or(0);
             message.declared_memory_bytes = declared_memory(&self.cluster.local_state(), &server.name);
-            message.applications = self.cluster.server_applications(&server.name);
+            message.applications = self.cluster.core().reports.server_applications(&server.name);
             message.confirmed_off = self.cluster.local_state().servers_off().contains_key(&server.name);
-            message.problem_details = self.cluster.server_problems(&server);
+            message.problem_details = self.cluster.core().reports.server_problems(&server);
             message.problems = texts(&message.problem_details);
         }
         message
@@ -54,7 +55,7 @@ impl Api {
 
     /// A director knows the problems of its own machine only.
     pub fn with_version_and_problems(&self, mut director: v1::Director) -> v1::Director {
-        director.version = self.cluster.director_version(director.id);
+        director.version = self.cluster.core().reports.directors.of(director.id).version.clone();
         let name = parse(ResourceKind::Director, &director.name);
         director.bandwidth = name.clone().map(|it| self.bandwidth(&Link::DirectorRail(it)));
         director.confirmed_off = name.as_ref().is_some_and(|name| self.is_confirmed_off(name));
@@ -68,20 +69,20 @@ impl Api {
     pub fn with_servers(&self, state: &State, mut cluster: v1::Cluster) -> v1::Cluster {
         let mut counts: BTreeMap<v1::ServerState, u32> = BTreeMap::new();
         for server in state.servers().values().map(|it| &it.value) {
-            let condition = self.cluster.server_state(server);
+            let condition = self.cluster.core().reports.server_state(server);
             *counts.entry(condition).or_default() += 1;
             if matches!(condition, v1::ServerState::Degraded | v1::ServerState::Offline) {
                 cluster.unhealthy_servers.push(v1::ServerStatus {
                     server: resource_name(ResourceKind::Server, &server.name),
                     state: condition.into(),
-                    paths: self.cluster.server_paths(&server.name),
+                    paths: self.cluster.core().reports.server_paths(&server.name),
                     profiles: state.profiles_on(&server.name).count() as u32,
                 });
             }
         }
-        cluster.problem_list = Some(self.cluster.problem_list(state, false));
+        cluster.problem_list = Some(self.cluster.core().reports.problem_list(state, false));
         cluster.grace_status = Some(self.grace_status(state));
-        let qos_problems = state.servers().keys().flat_map(|it| self.cluster.server_qos_problems(it));
+        let qos_problems = state.servers().keys().flat_map(|it| self.cluster.core().reports.server_qos_problems(it));
         cluster.server_qos_problems = qos_problems.take(MOST_QOS_PROBLEMS).collect();
         let count = |(state, servers): (v1::ServerState, u32)| v1::ServerCount { state: state.into(), servers };
         let (server_counts, spare_coverage) = (counts.into_iter().map(count).collect(), self.spare_coverage(state));

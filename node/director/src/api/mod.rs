@@ -131,7 +131,7 @@ pub fn router(cluster: Cluster, metrics: MethodRouter) -> (Routes, HealthReporte
 
 fn readiness(cluster: &Cluster) -> (StatusCode, &'static str) {
     let core = cluster.core();
-    match core.leader().is_some() && core.control.lease_left().is_some() {
+    match core.consensus.leader().is_some() && core.control.lease_left().is_some() {
         true => (StatusCode::OK, "ok\n"),
         false => (StatusCode::SERVICE_UNAVAILABLE, "this director has no quorum\n"),
     }

@@ -30,6 +30,10 @@ pub trait ReadableResource: Sized {
     type Message: prost::Message + prost::Name + Clone + Default + 'static;
     fn table(state: &State) -> &BTreeMap<Name, Versioned<Self>>;
     fn write(&self, stamp: Stamp) -> Self::Message;
+    /// The message with what the answering director observes, if the kind has a status that needs the whole value.
+    fn show(&self, _api: &Api, _state: &State, stamp: Stamp) -> Self::Message {
+        self.write(stamp)
+    }
     /// The value in an event's resource, if that is of this kind.
     fn of(resource: &Resource) -> Option<&Self>;
 }
@@ -54,7 +58,7 @@ pub trait WritableResource: UpdatableResource {
 }
 
 macro_rules! readable {
-    ($($type:ident, $kind:ident, $table:ident, $write:ident;)*) => {$(
+    ($($type:ident, $kind:ident, $table:ident, $write:ident $(, $show:ident)?;)*) => {$(
         impl ReadableResource for $type {
             const KIND: ResourceKind = ResourceKind::$kind;
             type Message = v1::$kind;
@@ -66,6 +70,10 @@ macro_rules! readable {
             fn write(&self, stamp: Stamp) -> v1::$kind {
                 $write(self, stamp)
             }
+
+            $(fn show(&self, api: &Api, state: &State, stamp: Stamp) -> v1::$kind {
+                api.$show(state, self, stamp)
+            })?
 
             fn of(resource: &Resource) -> Option<&Self> {
                 match resource {
@@ -85,7 +93,7 @@ readable! {
     Pool, Pool, pools, write_pool;
     QosPolicy, QosPolicy, qos_policies, write_qos_policy;
     Template, Template, templates, write_template;
-    Profile, Profile, profiles, write_profile;
+    Profile, Profile, profiles, write_profile, show_profile;
     FailoverReceipt, Failover, failovers, write_failover;
     User, User, users, write_user;
     AccessList, AccessList, access_lists, write_access_list;
@@ -199,7 +207,7 @@ impl Api {
     async fn find<T: ReadableResource>(&self, head: &Head, name: &Name, stale_ok: bool) -> Result<T::Message, Status> {
         let state = self.read(head, stale_ok).await?;
         let found = T::table(&state).get(name).ok_or_else(|| not_found::<T>(name))?;
-        Ok(found.value.write(stamp(found)))
+        Ok(found.value.show(self, &state, stamp(found)))
     }
 
     /// A page of all, in the order of their names, and the revision at which they were read.
@@ -211,7 +219,7 @@ impl Api {
         let list = T::KIND.collection();
         let pager = checked(|problems| Pager::<Name>::read(list, page_size, page_token, problems))?;
         let state = self.read(head, stale_ok).await?;
-        let write = |(_, found): (&Name, &Versioned<T>)| found.value.write(stamp(found));
+        let write = |(_, found): (&Name, &Versioned<T>)| found.value.show(self, &state, stamp(found));
         Ok((pager.cut(T::table(&state).iter(), |(name, _)| (*name).clone(), write), state.revision().0))
     }
 
@@ -321,7 +329,7 @@ impl Api {
     ) -> Result<Changed<T::Message>, Status> {
         let checked = self.change(head, intent).await?;
         let resource = match event_of::<T>(&checked.applied, &name) {
-            Some((value, stamp)) => value.map(|value| value.write(stamp)),
+            Some((value, stamp)) => value.map(|value| value.show(self, &self.cluster.local_state(), stamp)),
             // The change changed nothing: the resource was so already.
             None => Some(self.find::<T>(head.head(), &name, false).await?),
         };

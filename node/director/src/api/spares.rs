@@ -44,7 +44,7 @@ impl Api {
         if let Some(binding) = &stored.value.binding {
             return Ok(binding.server.clone());
         }
-        let agents = self.cluster.running_agents(state);
+        let agents = self.cluster.core().reports.running_agents(state);
         let chosen = fleet(state, &agents).first_server(&stored.value).cloned();
         chosen
             .map_err(|problem| status::no_spare(&resource, format!("cannot deploy profile '{name}': {}", problem.text)))
@@ -55,7 +55,7 @@ impl Api {
         let control = &self.cluster.core().control;
         let quorum = control.read(|control| control.quorum());
         let Forecast { lost, quorum, profiles } =
-            what_if(state, control.world(), &quorum, self.cluster.running_agents(state), lost);
+            what_if(state, control.world(), &quorum, self.cluster.core().reports.running_agents(state), lost);
         Ok(v1::WhatIfResponse {
             servers: lost.servers.iter().map(|name| resource_name(ResourceKind::Server, name)).collect(),
             directors: lost.directors.iter().map(|name| resource_name(ResourceKind::Director, name)).collect(),

@@ -17,6 +17,7 @@ pub mod bootstrap;
 pub mod calls;
 pub mod core;
 pub mod error;
+pub mod homeless;
 pub mod peers;
 pub mod recovery;
 pub mod status;

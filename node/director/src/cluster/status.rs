@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use twinrail_common::clock;
 use twinrail_datapath::{Machine, PathState};
-use twinrail_failover::{Health, Moment};
+use twinrail_failover::Moment;
 use twinrail_proto::domain::{
     Name, PathGrades, PathQuality, Rail, ResourceKey, ResourceKind, Revision, Timing, UplinkState,
 };
@@ -13,9 +13,8 @@ use twinrail_proto::grpc::v1::{Carrier, Problem, Reason, Security};
 use twinrail_raft_store::state::State;
 
 use super::core::Core;
-use crate::machine::members::Member;
 use crate::raft::peers::{Vote, has_lost_its_store, losses_tolerated};
-use crate::serving::uplinks::condition::needed_mtus;
+use crate::reports::networks::needed_mtus;
 
 /// The cluster as the answering director sees it.
 #[derive(Clone, Debug)]
@@ -107,41 +106,18 @@ impl Core {
         let applied = *self.state.applied().borrow();
         ClusterStatus {
             answered_by: self.own.clone(),
-            leader: self.leader().filter(|it| self.may_lead(it)),
-            term: self.term(),
+            leader: self.consensus.leader().filter(|it| self.consensus.may_lead(it)),
+            term: self.consensus.term(),
             applied,
             timing: self.control.timing(),
             directors: self.director_statuses(),
-            waits_for: if self.founded() { Problem::default() } else { self.waits_for.lock().clone() },
+            waits_for: if self.consensus.founded() { Problem::default() } else { self.waits_for.lock().clone() },
             paths: self.path_statuses(),
         }
     }
 
-    /// Raft remembers a leader until there is another one.
-    fn may_lead(&self, director: &Name) -> bool {
-        let lost = self.control.health(director) == Health::Failed;
-        if *director == self.own {
-            return self.reaches_majority();
-        }
-        !lost && !self.refuses(director) && self.peers.settled.is_led(clock::now())
-    }
-
-    /// False for a partitioned leader, and for one whose followers' stores have been replaced.
-    pub fn reaches_majority(&self) -> bool {
-        let (voters, members) = (self.voter_ids(), self.members.all());
-        let follows = |name: &Name| self.control.health(name) != Health::Failed && !self.refuses(name);
-        let there = |(name, it): &(&Name, &Member)| voters.contains(&it.id) && (it.id == self.own_id || follows(name));
-        2 * members.iter().filter(there).count() > voters.len()
-    }
-
-    /// Its store is not the one that is known here, so that its word counts for nothing.
-    fn refuses(&self, director: &Name) -> bool {
-        let id = self.members.id_of(director);
-        id.is_some_and(|id| matches!(self.vote_of(director, id), Vote::Refused(_)))
-    }
-
     fn director_statuses(&self) -> Vec<DirectorStatus> {
-        let (voters, leader) = (self.voter_ids(), self.leader());
+        let (voters, leader) = (self.consensus.voter_ids(), self.consensus.leader());
         let state = self.state.read();
         let homes = |name: &Name| {
             let adapters = state.profiles().values().flat_map(|it| it.value.adapters());
@@ -149,12 +125,12 @@ impl Core {
         };
         let (troubles, needed_mtus) = (self.control.troubles(), needed_mtus(&state));
         let alive = |name: &Name| *name == self.own || self.control.is_alive(name);
-        let tells = |name: &Name| alive(name) && !self.refuses(name);
+        let tells = |name: &Name| alive(name) && !self.consensus.refuses(name);
         let uplinks = |director: &Name| {
             let trouble = |it: &ResourceKey| troubles.get(director).and_then(|known| known.get(it)).map(|it| it.state);
             let status = |(network, port): (ResourceKey, String)| {
                 let state = tells(director).then(|| trouble(&network).unwrap_or(UplinkState::Up));
-                let problems = self.port_problems(director, &network.to_string(), 0);
+                let problems = self.reports.port_problems(director, &network.to_string(), 0);
                 let filters_macs = problems.iter().any(|it| it.reason() == Reason::LanPortFiltersMacs);
                 UplinkStatus { network, port, state, filters_macs }
             };
@@ -168,25 +144,27 @@ impl Core {
                 lease_left: if it.name == self.own { self.control.lease_left() } else { None },
                 adapters: homes(&it.name),
                 voter: voters.contains(&it.id.0),
-                disk_used: self.disk_of(it.id.0),
+                disk_used: self.reports.directors.of(it.id.0).disk_used,
                 stands_still: self.control.is_stalled(&it.name),
-                vote: match self.vote_of(&it.name, it.id.0) {
+                vote: match self.consensus.vote_of(&it.name, it.id.0) {
                     _ if it.name == self.own
-                        && it.store_id.as_ref().is_some_and(|claimed| *claimed != self.store_id) =>
+                        && it.store_id.as_ref().is_some_and(|claimed| *claimed != self.consensus.store_id) =>
                     {
                         Vote::Refused(has_lost_its_store(&it.name))
                     }
                     Vote::Counts if !voters.contains(&it.id.0) => Vote::CatchingUp,
                     // A leader learns only now and then that it has a majority.
-                    Vote::Counts if leader.as_ref() != Some(&it.name) && self.peers.follows_nobody(it.id.0) => {
+                    Vote::Counts
+                        if leader.as_ref() != Some(&it.name) && self.consensus.peers.follows_nobody(it.id.0) =>
+                    {
                         Vote::CatchingUp
                     }
                     vote => vote,
                 },
                 uplinks: uplinks(&it.name),
-                carrier: self.datapath_of(it.id.0).filter(|_| alive(&it.name)),
-                security: self.security_of(it.id.0),
-                network_problems: self.network_problems(&it.name, &needed_mtus),
+                carrier: self.reports.directors.of(it.id.0).datapath.clone().filter(|_| alive(&it.name)),
+                security: self.reports.directors.of(it.id.0).security,
+                network_problems: self.reports.network_problems(&it.name, &needed_mtus),
             })
             .collect()
     }
@@ -211,7 +189,7 @@ impl Core {
 pub(crate) fn quality_of(core: &Core, path: &PathState) -> Option<PathQuality> {
     let mut quality = path.quality.filter(|_| path.up)?;
     if let Machine::Server(server) = &path.peer
-        && let Some(reported) = core.agents.path_quality(server, &core.own, path.rail)
+        && let Some(reported) = core.reports.agents.path_quality(server, &core.own, path.rail)
     {
         quality.grades = PathGrades { link: quality.grades.link, ..read_path_grades(&reported) };
     }

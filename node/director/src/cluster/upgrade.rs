@@ -18,11 +18,10 @@ use twinrail_proto::grpc::v1::{RestartDirectorRequest, RestartDirectorResponse};
 use twinrail_raft_store::state::{Operation, Vocabulary};
 
 use super::calls::cluster::Cluster;
-use super::calls::planning::unreadable;
 use super::core::{Core, SharedCore};
 use crate::machine::restart;
 use crate::raft::calls::{CallError, NotLeader};
-use crate::raft::peers::Vote;
+use crate::raft::stores::ask_for_store;
 
 const CHECK_TIMEOUT: Duration = Duration::from_secs(5);
 /// Lets the response leave before the director stops.
@@ -40,39 +39,20 @@ struct Installed {
 
 /// The migration of a store of 0.4 or earlier. The leader commits it before any change that a client asks for.
 pub async fn raise_old_level(core: &Core) -> Result<Result<(), CallError>, NotLeader> {
-    if !core.founded() || core.state.read().level() >= Vocabulary::OLDEST {
+    if !core.consensus.founded() || core.state.read().level() >= Vocabulary::OLDEST {
         return Ok(Ok(()));
     }
     for (name, member) in core.members.all().iter().filter(|(name, _)| **name != core.own) {
-        core.ask_for_store(name, member.id).await;
-        if core.peers.vocabulary_of(member.id).is_some_and(|known| known < Vocabulary::OLDEST) {
+        ask_for_store(&core.consensus, name, member.id).await;
+        if core.consensus.peers.vocabulary_of(member.id).is_some_and(|known| known < Vocabulary::OLDEST) {
             return Ok(Err(CallError::InvalidTarget(too_old(&format!("director {name}")))));
         }
     }
     let raise = Operation::Finalize { level: Vocabulary::OLDEST.0, luns: Vec::new(), quorum_grace: None };
-    Ok(core.propose(core.own_command(raise)).await?.map(drop))
+    Ok(core.consensus.propose(core.consensus.own_command(raise)).await?.map(drop))
 }
 
 impl Core {
-    /// Whether all directors can read the operation, also after a rollback.
-    pub fn check_level(&self, operation: &Operation) -> Result<(), CallError> {
-        if let Some(older) = self.director_without(operation.vocabulary()) {
-            return Err(unreadable(&older));
-        }
-        match operation {
-            _ if operation.vocabulary() <= self.state.read().level() => Ok(()),
-            // A director that is down may have been rolled back since its last report.
-            Operation::Finalize { .. } => {
-                let members = self.members.all();
-                let absent = members.iter().find(|(name, it)| self.vote_of(name, it.id) != Vote::Counts);
-                absent.map_or(Ok(()), |(name, _)| Err(unreadable(name)))
-            }
-            _ => Err(CallError::InvalidTarget(
-                "the previous release does not support this change: run `twinrail cluster finalize` to complete the upgrade".to_owned(),
-            )),
-        }
-    }
-
     async fn check_installed(&self) -> Result<String, String> {
         let program = restart::installed();
         let mut command = tokio::process::Command::new(&program);

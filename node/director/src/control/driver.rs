@@ -30,18 +30,19 @@ use twinrail_raft_store::store::{Notice, RevisionEvents};
 use super::inspection::run_move_task;
 use super::jobs;
 use crate::cluster::calls::cluster::Cluster;
-use crate::cluster::calls::convert;
-use crate::cluster::calls::lease;
+use crate::cluster::calls::{convert, lease};
 use crate::cluster::core::{Core, SharedCore};
 use crate::machine::control::{INBOX, Input, LeaseAnswer};
 use crate::raft::peers::Vote;
+use crate::serving::grace::{ask_servers, extend_lease, extend_server_leases};
 use crate::serving::publish;
 use crate::serving::servers::spares;
+use crate::serving::timing::use_timing;
 use crate::serving::uplinks::ports;
 
 /// Runs until the state machine, Raft or the datapath ends. `tables` gets the number of each table to publish.
 pub(crate) async fn drive(core: SharedCore, mut inbox: mpsc::Receiver<Input>, tables: watch::Sender<u64>) {
-    let (mut raft, mut paths) = (core.raft.server_metrics(), core.links.paths().clone());
+    let (mut raft, mut paths) = (core.consensus.raft.server_metrics(), core.links.paths().clone());
     let (mut applied, mut notices) = (core.state.applied(), core.state.subscribe());
     let (mut adopted, mut admitted) = (core.vhbas.shared.adopted(), core.vhbas.shared.changed());
     let mut driver = Driver::new(core.clone(), tables);
@@ -118,7 +119,7 @@ impl Driver {
         let core = &self.core;
         match effect {
             Effect::Timing { own, of_others } => {
-                core.use_timing(own, of_others);
+                use_timing(core, own, of_others);
                 let timing = core.control.timing();
                 if std::mem::replace(&mut self.timing, timing) != timing {
                     tracing::info!(%timing, "the cluster's timing changed");
@@ -128,16 +129,16 @@ impl Driver {
                 core.control.announce_verdict();
                 verdicts.iter().for_each(log_verdict);
             }
-            Effect::Port(change) => ports::log(core, &change),
+            Effect::Port(change) => ports::log(&core.state, &core.own, &change),
             Effect::Publish(table) => _ = self.tables.send_replace(table),
             Effect::Settled => core.vhbas.close_given_up(),
-            Effect::NotifyAgents(servers) => core.agents.notify(servers.as_ref()),
+            Effect::NotifyAgents(servers) => core.reports.agents.notify(servers.as_ref()),
             Effect::Serving(carrying) => publish::trace(&core.own, &carrying),
             Effect::CountTraffic => _ = self.tasks.spawn(spares::count_traffic(core.clone())),
             Effect::RenewLease(renewal) => _ = self.tasks.spawn(lease::renew(core.clone(), renewal)),
-            Effect::ExtendLease(lease) => core.extend_lease(lease),
-            Effect::AskServers(requests) => core.ask_servers(requests),
-            Effect::ExtendServerLeases(leases) => core.extend_server_leases(leases),
+            Effect::ExtendLease(lease) => extend_lease(core, lease),
+            Effect::AskServers(requests) => ask_servers(core, requests),
+            Effect::ExtendServerLeases(leases) => extend_server_leases(core, leases),
             Effect::AnswerLease { ticket, answer } => _ = self.answers.remove(&ticket).map(|it| it.send(answer)),
             Effect::Job(job) => _ = self.tasks.spawn(jobs::run(core.clone(), *job)),
             Effect::Move(task) => _ = self.tasks.spawn(run_move_task(Cluster::new(core.clone()), *task)),
@@ -174,15 +175,15 @@ fn renewed<T: Clone + PartialEq>(known: &mut T, present: T) -> Option<T> {
 }
 
 fn leadership(core: &Core) -> Leadership {
-    let metrics = core.raft.server_metrics();
+    let metrics = core.consensus.raft.server_metrics();
     let metrics = metrics.borrow_watched();
     let leader = metrics.current_leader.and_then(|id| core.members.name_of(id));
     Leadership { term: metrics.vote.leader_id.term, leader, leads: metrics.state.is_leader() }
 }
 
 fn members(core: &Core) -> BTreeMap<Name, Member> {
-    let voters = core.voter_ids();
-    let store = |name: &Name, id: u64| match (id != core.own_id).then(|| core.vote_of(name, id)) {
+    let voters = core.consensus.voter_ids();
+    let store = |name: &Name, id: u64| match (id != core.own_id).then(|| core.consensus.vote_of(name, id)) {
         None | Some(Vote::Counts | Vote::Unreached) => Store::Current,
         Some(Vote::CatchingUp) => Store::CatchingUp,
         Some(Vote::Refused(_)) => Store::Refused,

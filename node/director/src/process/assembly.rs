@@ -20,6 +20,7 @@ use tonic::transport::server::Connected;
 use twinrail_common::clock;
 use twinrail_common::config::DirectorConfig;
 use twinrail_common::link::{Dial, Identity, Links, PathTable};
+use twinrail_common::process::version;
 use twinrail_common::rails::quality::RailMonitor;
 use twinrail_common::telemetry::metrics;
 use twinrail_control::{Control, Event as ControlEvent};
@@ -34,10 +35,9 @@ use twinrail_proto::grpc::internal::v1::inspection_service_server::InspectionSer
 use twinrail_proto::grpc::internal::v1::join_service_server::JoinServiceServer;
 use twinrail_proto::grpc::internal::v1::leader_service_server::LeaderServiceServer;
 use twinrail_proto::grpc::internal::v1::monitor_service_server::MonitorServiceServer;
-use twinrail_raft_store::store::{StateView, Store};
+use twinrail_raft_store::store::{StateView, Store, disk_used};
 use twinrail_security::Kind;
 
-use crate::api;
 use crate::api::health;
 use crate::api::rolling_upgrade::follow_upgrade;
 use crate::cluster::bootstrap::bootstrap;
@@ -57,7 +57,7 @@ use crate::cluster::trust::rotation::{CaEndpoint, follow_rotation};
 use crate::control::driver::drive;
 use crate::control::inspection::InspectionEndpoint;
 use crate::machine::access::security::Security;
-use crate::machine::control::SharedControl;
+use crate::machine::control::{Input, SharedControl};
 use crate::machine::frame_path::FramePath;
 use crate::machine::members::Members;
 use crate::machine::restart;
@@ -66,17 +66,21 @@ use crate::monitoring::metrics::DirectorMetrics;
 use crate::monitoring::monitor::problems::watch_problems;
 use crate::monitoring::monitor::service::MonitorEndpoint;
 use crate::monitoring::monitor::tasks::follow_tasks;
+use crate::raft::consensus::Consensus;
+use crate::raft::leadership::{hand_over, next_leader};
 use crate::raft::peers::Peers;
-use crate::raft::{self, Network, RaftEndpoint, RaftSettings, membership, watch_leader};
-use crate::reports::agents::AgentHub;
-use crate::reports::clones::ClaimBook;
+use crate::raft::{Network, RaftEndpoint, RaftSettings, membership, watch_leader};
+use crate::reports::directors::{DirectorReport, DirectorReports};
+use crate::reports::handle::Reports;
 use crate::serving::home_service::HomeEndpoint;
 use crate::serving::publish::publish;
 use crate::serving::servers::agents::AgentEndpoint;
 use crate::serving::servers::dependencies::follow_dependencies;
 use crate::serving::timing::store_timing;
+use crate::serving::uplinks::handle::Uplinks;
 use crate::serving::uplinks::portals::watch_portals;
 use crate::serving::uplinks::ports::watch_ports;
+use crate::{api, raft};
 
 /// The keepalive interval for idle clients.
 const PING_EVERY: Duration = Duration::from_secs(10);
@@ -106,6 +110,7 @@ pub struct Environment {
 /// A director that runs. Dropping it stops what it does, in no order.
 pub struct Director {
     pub(crate) core: SharedCore,
+    pub(super) uplinks: Arc<Uplinks>,
     pub(crate) metrics: MethodRouter,
     parts: JoinSet<String>,
     bulk: Handle,
@@ -146,14 +151,54 @@ impl Director {
         let lease = control.timing().own(clock::now()).lease();
         let failure = store.log.failure();
         let raft = raft::start(&config, lease, (own.id, settings), network, store.log, store.machine).await?;
-        let ((control, inbox), (tables, to_publish)) = (SharedControl::new(control), watch::channel(0));
+        let (control, inbox) = SharedControl::new(control);
+        let control = Arc::new(control);
+        let own_report = DirectorReport {
+            version: version().to_owned(),
+            disk_used: disk_used(&config.data_dir).unwrap_or(0),
+            security: security.shown(),
+            ..DirectorReport::default()
+        };
+        let directors = Arc::new(DirectorReports::new(own.id, own_report));
+        let reports = Arc::new(Reports {
+            own: own.name.clone(),
+            security_mode: security.mode,
+            members: members.clone(),
+            links: links.clone(),
+            control: control.clone(),
+            agents: Default::default(),
+            directors: directors.clone(),
+            vlan_findings: Default::default(),
+            claims: Default::default(),
+            remembering: Default::default(),
+            coverage: Default::default(),
+            rates: Default::default(),
+            monitor: Default::default(),
+        });
+        let consensus = Arc::new(Consensus {
+            own: own.name.clone(),
+            own_id: own.id,
+            cluster: config.cluster.clone(),
+            store_id,
+            raft,
+            state: store.view.clone(),
+            identity: identity.clone(),
+            members: members.clone(),
+            links: links.clone(),
+            control: control.clone(),
+            peers,
+            directors,
+            ended_leadership: Mutex::default(),
+            voters: tokio::sync::Mutex::default(),
+        });
         let core = Arc::new(Core::from(Handles {
             own: own.name.clone(),
             own_id: own.id,
-            store_id,
             started: clock::now(),
             first_report: Default::default(),
-            raft,
+            consensus,
+            reports,
+            control,
             state: store.view,
             store: store.counters,
             identity,
@@ -163,48 +208,53 @@ impl Director {
             links,
             lines: Lines::default(),
             frames,
-            vhbas,
-            rates: Default::default(),
-            monitor: Default::default(),
-            ended_leadership: Mutex::default(),
-            control,
-            peers,
-            agents: AgentHub::default(),
-            coverage: Default::default(),
-            claims: ClaimBook::default(),
+            vhbas: Arc::new(vhbas),
             waits_for: Mutex::default(),
-            remembering: Default::default(),
             restart: Default::default(),
-            voters: tokio::sync::Mutex::default(),
             config,
         }));
-        core.peers.history.stays.store(stays, Ordering::Relaxed);
+        core.consensus.peers.history.stays.store(stays, Ordering::Relaxed);
         let metrics = metrics::handler(DirectorMetrics::new(core.clone()));
-        let mut director = Self { core: core.clone(), metrics, parts: JoinSet::new(), bulk };
+        let uplinks = Arc::new(Uplinks::new(&core));
+        let mut director = Self { core, uplinks, metrics, parts: JoinSet::new(), bulk };
         director.parts.spawn(async { format!("store: {}", failure.await) });
-        director.spawn("paths", pump(core.clone(), news, path_table));
-        director.spawn("control", drive(core.clone(), inbox, tables));
-        director.spawn("tables", publish(core.clone(), to_publish));
-        let vhbas = core.vhbas.shared.clone();
-        director.spawn("vHBA thread", async move { vhbas.ended().await });
-        director.spawn("peers", ask_for_stores(core.clone()));
-        director.spawn("uplinks", watch_ports(core.clone()));
-        director.spawn("SANs", watch_portals(core.clone()));
-        director.spawn("timing", store_timing(core.clone()));
-        director.spawn_bulk("link speeds", record_link_speeds(core.clone()));
-        director.spawn_bulk("problems", watch_problems(core.clone()));
-        director.spawn_bulk("dependencies", follow_dependencies(core.clone()));
-        director.spawn_bulk("tasks", follow_tasks(core.clone()));
-        director.spawn("upgrade", follow_upgrade(core.clone()));
-        director.spawn_bulk("CA rotation", follow_rotation(core.clone()));
-        director.spawn("membership", membership::follow_directors(core.clone()));
-        director.spawn("election", async move {
-            look_around(&core).await;
-            core.peers.history.looked_around.store(true, Ordering::Relaxed);
-            core.raft.runtime_config().elect(true);
-            watch_leader(core).await;
-        });
+        director.spawn_tasks(news, path_table, inbox);
         Ok(director)
+    }
+
+    fn spawn_tasks(
+        &mut self,
+        news: mpsc::Receiver<Event>,
+        path_table: watch::Sender<Arc<PathTable>>,
+        inbox: mpsc::Receiver<Input>,
+    ) {
+        let core = self.core.clone();
+        let (tables, to_publish) = watch::channel(0);
+        self.spawn("paths", pump(core.clone(), news, path_table));
+        self.spawn("control", drive(core.clone(), inbox, tables));
+        self.spawn("tables", publish(core.clone(), to_publish));
+        let vhbas = core.vhbas.shared.clone();
+        self.spawn("vHBA thread", async move { vhbas.ended().await });
+        self.spawn("peers", ask_for_stores(core.clone()));
+        self.spawn("uplinks", watch_ports(self.uplinks.clone()));
+        self.spawn("SANs", watch_portals(self.uplinks.clone()));
+        if let Some(problem) = core.overruled_timing() {
+            tracing::warn!("{problem}");
+        }
+        self.spawn("timing", store_timing(core.consensus.clone(), core.config.timing.values()));
+        self.spawn_bulk("link speeds", record_link_speeds(core.clone()));
+        self.spawn_bulk("problems", watch_problems(core.clone()));
+        self.spawn_bulk("dependencies", follow_dependencies(core.reports.clone(), core.state.clone()));
+        self.spawn_bulk("tasks", follow_tasks(core.clone()));
+        self.spawn("upgrade", follow_upgrade(core.clone()));
+        self.spawn_bulk("CA rotation", follow_rotation(core.clone()));
+        self.spawn("membership", membership::follow_directors(core.consensus.clone()));
+        self.spawn("election", async move {
+            look_around(&core).await;
+            core.consensus.peers.history.looked_around.store(true, Ordering::Relaxed);
+            core.consensus.raft.runtime_config().elect(true);
+            watch_leader(core.consensus.clone()).await;
+        });
     }
 
     /// One more part, on the current runtime: the director ends when it does.
@@ -232,7 +282,7 @@ impl Director {
         let core = self.core.clone();
         self.spawn("internal API", async move {
             let peer_check = PeerCheck::new(&core, Kind::Director);
-            let raft = RaftEndpoint::service(core.clone());
+            let raft = RaftEndpoint::service(core.consensus.clone());
             let leader = LeaderServiceServer::new(LeaderEndpoint { core: core.clone() })
                 .max_decoding_message_size(raft::MAX_MESSAGE)
                 .max_encoding_message_size(raft::MAX_MESSAGE);
@@ -300,20 +350,20 @@ impl Director {
         let ended = tokio::select! {
             Err(error) = found_with_all(core), if !core.config.join => Err(error.into()),
             error = bootstrap(core.clone()) => Err(error.into()),
-            () = core.peers.other_branch.notified() => Err(DirectorError::OtherBranch),
+            () = core.consensus.peers.other_branch.notified() => Err(DirectorError::OtherBranch),
             () = core.restart.notified() => Err(DirectorError::RestartRequested),
             Some(ended) = self.parts.join_next() => {
                 Err(DirectorError::Ended(ended.unwrap_or_else(|error| error.to_string())))
             }
             () = stop => Ok(()),
         };
-        if core.leads()
-            && let Some(successor) = core.best_leader()
+        if core.consensus.leads()
+            && let Some(successor) = next_leader(&core.consensus)
         {
-            core.hand_over(&successor).await;
+            hand_over(&core.consensus, &successor).await;
         }
         self.parts.shutdown().await;
-        if let Err(error) = core.raft.shutdown().await {
+        if let Err(error) = core.consensus.raft.shutdown().await {
             tracing::warn!(%error, "Raft did not shut down cleanly");
         }
         ended
@@ -363,12 +413,12 @@ async fn take(core: &SharedCore, event: Event) -> bool {
         Event::PathDown { peer, rail, cause } => {
             tracing::info!(%peer, %rail, ?cause, "path down");
             if let (Machine::Director(director), DownCause::Refused) = (&peer, cause) {
-                core.process_ended(director);
+                core.consensus.process_ended(director);
             }
             return true;
         }
         // Who was silent before its end was not refused: its paths went down by themselves.
-        Event::Restarted { peer: Machine::Director(director) } => core.process_ended(&director),
+        Event::Restarted { peer: Machine::Director(director) } => core.consensus.process_ended(&director),
         Event::Announced { adapter, epoch } => core.control.send(ControlEvent::Announced(adapter, epoch)).await,
         Event::Stalled { for_ns } => {
             core.control.send(ControlEvent::RenewNow).await;

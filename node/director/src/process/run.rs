@@ -115,7 +115,7 @@ async fn run_until_told(mut config: DirectorConfig) -> Result<(), DirectorError>
     if director.core.config.backup.keep_days > 0 {
         director.spawn_bulk("backups", keep_backing_up(director.core.clone()));
     }
-    director.spawn_bulk("network", watch_network(director.core.clone(), watched, data_ports));
+    director.spawn_bulk("network", watch_network(director.uplinks.clone(), watched, data_ports));
     director.spawn_bulk("adapter rates", sample_adapters(director.core.clone()));
     director.spawn_bulk("port rates", sample_ports(director.core.clone()));
     director.spawn_bulk("history", history::collect(director.core.clone()));

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use twinrail_proto::domain::{AdapterKind, Name, Revision};
+use twinrail_proto::domain::{AdapterKind, Name, ResourceKey, ResourceKind, Revision};
 use twinrail_raft_store::state::{Applied, Operation, Rejection, RequestId};
 
 use crate::machine::access::permission::{Denial, Permission};
@@ -129,3 +129,18 @@ pub enum AskError {
 }
 
 pub type Answer = Result<Applied, CallError>;
+
+/// A change that this director may not know.
+pub fn unreadable(director: &Name) -> CallError {
+    CallError::InvalidTarget(format!(
+        "director '{director}' may run a version that does not support this change: upgrade and start it, or remove it"
+    ))
+}
+
+/// The problem of a stalled director.
+pub const NO_LEASE: &str = "is reachable but has no lease: check TCP connectivity between it and the leader";
+
+pub fn unknown(kind: ResourceKind, name: &Name) -> CallError {
+    let key = ResourceKey { kind, name: name.clone() };
+    CallError::Rejected(Rejection::NotFound { key, field: None })
+}

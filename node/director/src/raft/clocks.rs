@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
-use twinrail_common::clock;
+use twinrail_common::clock::{self, unix_millis};
 use twinrail_failover::Moment;
 use twinrail_proto::domain::UnixMillis;
 use twinrail_raft_store::state::Operation;
 
-use crate::cluster::core::{Core, unix_millis};
+use super::consensus::Consensus;
 
 /// Clocks that are set differ by less, in milliseconds.
 const CLOCKS_DIFFER: i64 = 10_000;
@@ -16,43 +16,43 @@ const MAX_AHEAD: u64 = 60_000;
 /// How long the replicated time must be ahead before it is corrected.
 const AHEAD_FOR: Duration = Duration::from_secs(600);
 
-impl Core {
+impl Consensus {
     /// What time it is for the cluster: one clock that is wrong does not date its changes.
     pub fn cluster_time(&self) -> UnixMillis {
         match *self.peers.compared.lock() {
             Some((time, at)) => time + clock::now().since(at).as_millis() as UnixMillis,
-            None => unix_millis().saturating_add_signed(self.corrections().0),
+            None => unix_millis().saturating_add_signed(own_corrections(self).0),
         }
     }
+}
 
-    fn corrections(&self) -> (i64, i64) {
-        corrections(self.peers.clocks_ahead(clock::now()))
+fn own_corrections(consensus: &Consensus) -> (i64, i64) {
+    corrections(consensus.peers.clocks_ahead(clock::now()))
+}
+
+/// `since`: when the state was first seen to be ahead. Machines that have just started may have no right time yet.
+pub(crate) async fn look_at_clocks(consensus: &Consensus, told: &mut i64, since: &mut Option<Moment>) {
+    let (correction, latest) = own_corrections(consensus);
+    *consensus.peers.compared.lock() = Some((unix_millis().saturating_add_signed(correction), clock::now()));
+    if (correction.abs() > CLOCKS_DIFFER) != (told.abs() > CLOCKS_DIFFER) {
+        tracing::warn!(
+            seconds = correction / 1_000,
+            "this machine's clock offset from most directors has changed; changes are timestamped with their time"
+        );
+        *told = correction;
     }
-
-    /// `since`: when the state was first seen to be ahead. Machines that have just started may have no right time yet.
-    pub(crate) async fn look_at_clocks(&self, told: &mut i64, since: &mut Option<Moment>) {
-        let (correction, latest) = self.corrections();
-        *self.peers.compared.lock() = Some((unix_millis().saturating_add_signed(correction), clock::now()));
-        if (correction.abs() > CLOCKS_DIFFER) != (told.abs() > CLOCKS_DIFFER) {
-            tracing::warn!(
-                seconds = correction / 1_000,
-                "this machine's clock offset from most directors has changed; changes are timestamped with their time"
-            );
-            *told = correction;
-        }
-        let ahead = self.state.read().last_at().saturating_sub(unix_millis().saturating_add_signed(latest));
-        if ahead <= MAX_AHEAD {
-            *since = None;
-            return;
-        }
-        let lasts = clock::now().since(*since.get_or_insert_with(clock::now)) > AHEAD_FOR;
-        if lasts && self.leads() {
-            tracing::warn!(
-                seconds = ahead / 1_000,
-                "correcting the time in the replicated state, which is ahead of the directors' clocks"
-            );
-            let _ = self.propose(self.own_command(Operation::CorrectTime)).await;
-        }
+    let ahead = consensus.state.read().last_at().saturating_sub(unix_millis().saturating_add_signed(latest));
+    if ahead <= MAX_AHEAD {
+        *since = None;
+        return;
+    }
+    let lasts = clock::now().since(*since.get_or_insert_with(clock::now)) > AHEAD_FOR;
+    if lasts && consensus.leads() {
+        tracing::warn!(
+            seconds = ahead / 1_000,
+            "correcting the time in the replicated state, which is ahead of the directors' clocks"
+        );
+        let _ = consensus.propose(consensus.own_command(Operation::CorrectTime)).await;
     }
 }
 

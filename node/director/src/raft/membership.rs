@@ -5,6 +5,7 @@
 //! that may carry, and a machine can be switched off as soon as its removal is answered.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::time::Duration;
 
 use openraft::ChangeMembers;
@@ -17,7 +18,8 @@ use twinrail_raft_store::raft::Peer;
 use twinrail_raft_store::state::{Command, Operation};
 
 use super::calls::{CallError, NotLeader};
-use crate::cluster::core::{Core, SharedCore};
+use super::consensus::Consensus;
+use super::leadership::{hand_over, next_leader};
 use crate::machine::control::Leaving;
 
 /// The maximum lag, in entries, at which a new director becomes a voter.
@@ -25,9 +27,9 @@ const CAUGHT_UP: u64 = 100;
 /// How often the two lists are compared beside the times when something changed.
 const COMPARE_EVERY: Duration = Duration::from_secs(1);
 
-pub(crate) async fn follow_directors(core: SharedCore) {
+pub(crate) async fn follow_directors(consensus: Arc<Consensus>) {
     let (mut applied, mut raft, mut verdicts) =
-        (core.state.applied(), core.raft.server_metrics(), core.control.verdicts());
+        (consensus.state.applied(), consensus.raft.server_metrics(), consensus.control.verdicts());
     loop {
         tokio::select! {
             Ok(()) = applied.changed() => {}
@@ -35,8 +37,8 @@ pub(crate) async fn follow_directors(core: SharedCore) {
             Ok(()) = verdicts.changed() => {}
             () = tokio::time::sleep(COMPARE_EVERY) => {}
         }
-        if core.leads()
-            && let Err(error) = step(&core).await
+        if consensus.leads()
+            && let Err(error) = step(&consensus).await
         {
             tracing::warn!(%error, "cannot change the Raft membership yet");
             tokio::time::sleep(COMPARE_EVERY).await;
@@ -56,8 +58,8 @@ struct Group {
 }
 
 impl Group {
-    fn of(core: &Core) -> Self {
-        let metrics = core.raft.metrics();
+    fn of(consensus: &Consensus) -> Self {
+        let metrics = consensus.raft.metrics();
         let metrics = metrics.borrow_watched();
         let membership = metrics.membership_config.membership();
         let matched = metrics.replication.iter().flatten();
@@ -88,17 +90,17 @@ fn due(group: &Group, wanted: &BTreeSet<u64>, reaches: impl Fn(u64) -> bool) -> 
     (!gone.is_empty()).then_some(ChangeMembers::RemoveNodes(gone))
 }
 
-async fn step(core: &Core) -> Result<(), Box<dyn std::error::Error + Send + Sync>> {
-    if core.due_change().is_none() {
+async fn step(consensus: &Consensus) -> Result<(), Box<dyn std::error::Error + Send + Sync>> {
+    if due_change(consensus).is_none() {
         return Ok(());
     }
-    let _changing = core.voters.lock().await;
+    let _changing = consensus.voters.lock().await;
     // What a former leader wrote down is applied first: a director whose removal is committed gets no vote again.
-    let Ok(revision) = core.read_index().await else { return Ok(()) };
-    core.applied(revision).await;
-    if let Some(change) = core.due_change() {
+    let Ok(revision) = consensus.read_index().await else { return Ok(()) };
+    consensus.applied(revision).await;
+    if let Some(change) = due_change(consensus) {
         tracing::info!(%change, "changing the Raft membership");
-        core.raft.change_membership(change, false).await?;
+        consensus.raft.change_membership(change, false).await?;
     }
     Ok(())
 }
@@ -109,117 +111,102 @@ pub struct Revoked<'a> {
     _changing: MutexGuard<'a, ()>,
 }
 
-impl Core {
-    /// The ids of the voters, as far as this director knows.
-    pub fn voter_ids(&self) -> BTreeSet<u64> {
-        let metrics = self.raft.server_metrics();
-        metrics.borrow_watched().membership_config.membership().voter_ids().collect()
-    }
+fn due_change(consensus: &Consensus) -> Option<ChangeMembers<u64, Peer>> {
+    let (wanted, claimed): (BTreeSet<u64>, BTreeSet<u64>) = {
+        let state = consensus.state.read();
+        // The name is written down last: before it, the list of directors is not whole.
+        state.cluster()?;
+        let directors = || state.directors().values().map(|it| &it.value);
+        let claimed = directors().filter(|it| it.store_id.is_some()).map(|it| it.id.0);
+        (directors().map(|it| it.id.0).collect(), claimed.collect())
+    };
+    // A vote belongs to a store, so that a director that returns without its store is detected.
+    due(&Group::of(consensus), &wanted, |id| claimed.contains(&id) && is_reached(consensus, id))
+}
 
-    /// The index of the newest one in this director's log.
-    pub fn newest_entry(&self) -> u64 {
-        self.raft.metrics().borrow_watched().last_log_index.unwrap_or(0)
-    }
+fn is_reached(consensus: &Consensus, id: u64) -> bool {
+    let name = consensus.members.name_of(id);
+    id == consensus.own_id || name.is_some_and(|name| consensus.control.health(&name) == Health::Alive)
+}
 
-    /// Whether this director is the only voter.
-    pub fn votes_alone(&self) -> bool {
-        self.voter_ids() == BTreeSet::from([self.own_id])
-    }
+/// One that speaks may have another store than the one that votes.
+fn counts_on(consensus: &Consensus, id: u64) -> bool {
+    is_reached(consensus, id) && !consensus.peers.is_refused(id)
+}
 
-    fn due_change(&self) -> Option<ChangeMembers<u64, Peer>> {
-        let (wanted, claimed): (BTreeSet<u64>, BTreeSet<u64>) = {
-            let state = self.state.read();
-            // The name is written down last: before it, the list of directors is not whole.
-            state.cluster()?;
-            let directors = || state.directors().values().map(|it| &it.value);
-            let claimed = directors().filter(|it| it.store_id.is_some()).map(|it| it.id.0);
-            (directors().map(|it| it.id.0).collect(), claimed.collect())
-        };
-        // A vote belongs to a store, so that a director that returns without its store is detected.
-        due(&Group::of(self), &wanted, |id| claimed.contains(&id) && self.reaches(id))
+/// Before a director's removal is committed: takes its vote, and waits until its lease has certainly ended. While the guard is
+/// held it gets neither back.
+pub(crate) async fn revoke<'a>(
+    consensus: &'a Consensus,
+    command: &Command,
+) -> Result<Result<Option<Revoked<'a>>, CallError>, NotLeader> {
+    let Operation::DeleteDirector { name, .. } = &command.operation else { return Ok(Ok(None)) };
+    let changing = consensus.voters.lock().await;
+    // What is refused anyway takes nothing from anybody.
+    if consensus.state.read().preview(command).is_err() {
+        return Ok(Ok(None));
     }
-
-    fn reaches(&self, id: u64) -> bool {
-        let name = self.members.name_of(id);
-        id == self.own_id || name.is_some_and(|name| self.control.health(&name) == Health::Alive)
+    let rest = match voters_without(consensus, name) {
+        Ok(rest) => rest,
+        Err(problem) => return Ok(Err(problem)),
+    };
+    if *name == consensus.own {
+        return leave_it_to_another(consensus).await;
     }
-
-    /// One that speaks may have another store than the one that votes.
-    fn counts_on(&self, id: u64) -> bool {
-        self.reaches(id) && !self.peers.is_refused(id)
+    if let Some(rest) = rest
+        && let Err(error) = set_voters(consensus, rest).await?
+    {
+        return Ok(Err(error));
     }
+    let leaving = consensus.control.withhold_lease(name);
+    while let Err(left) = consensus.control.lease_ended(consensus.term(), name) {
+        tokio::time::sleep(left).await;
+    }
+    Ok(Ok(Some(Revoked { _leaving: leaving, _changing: changing })))
+}
 
-    /// Before a director's removal is committed: takes its vote, and waits until its lease has certainly ended. While the guard is
-    /// held it gets neither back.
-    pub(crate) async fn revoke(&self, command: &Command) -> Result<Result<Option<Revoked<'_>>, CallError>, NotLeader> {
-        let Operation::DeleteDirector { name, .. } = &command.operation else { return Ok(Ok(None)) };
-        let changing = self.voters.lock().await;
-        // What is refused anyway takes nothing from anybody.
-        if self.state.read().preview(command).is_err() {
-            return Ok(Ok(None));
+async fn set_voters(consensus: &Consensus, voters: BTreeSet<u64>) -> Result<Result<(), CallError>, NotLeader> {
+    tracing::info!(?voters, "revoking a director's vote before removing it");
+    // A new leader may change the membership only after it has committed an entry of its own.
+    consensus.applied(consensus.read_index().await?).await;
+    match consensus.raft.change_membership(voters, false).await {
+        Ok(_) => Ok(Ok(())),
+        Err(RaftError::APIError(ClientWriteError::ForwardToLeader(_))) => Err(NotLeader),
+        Err(RaftError::APIError(error)) => {
+            tracing::warn!(%error, "cannot change the Raft membership yet");
+            Ok(Err(CallError::Deposed))
         }
-        let rest = match self.voters_without(name) {
-            Ok(rest) => rest,
-            Err(problem) => return Ok(Err(problem)),
-        };
-        if *name == self.own {
-            return self.leave_it_to_another().await;
-        }
-        if let Some(rest) = rest
-            && let Err(error) = self.set_voters(rest).await?
-        {
-            return Ok(Err(error));
-        }
-        let leaving = self.control.withhold_lease(name);
-        while let Err(left) = self.control.lease_ended(self.term(), name) {
-            tokio::time::sleep(left).await;
-        }
-        Ok(Ok(Some(Revoked { _leaving: leaving, _changing: changing })))
+        Err(RaftError::Fatal(error)) => Ok(Err(CallError::Storage(error.to_string()))),
     }
+}
 
-    async fn set_voters(&self, voters: BTreeSet<u64>) -> Result<Result<(), CallError>, NotLeader> {
-        tracing::info!(?voters, "revoking a director's vote before removing it");
-        // A new leader may change the membership only after it has committed an entry of its own.
-        self.applied(self.read_index().await?).await;
-        match self.raft.change_membership(voters, false).await {
-            Ok(_) => Ok(Ok(())),
-            Err(RaftError::APIError(ClientWriteError::ForwardToLeader(_))) => Err(NotLeader),
-            Err(RaftError::APIError(error)) => {
-                tracing::warn!(%error, "cannot change the Raft membership yet");
-                Ok(Err(CallError::Deposed))
-            }
-            Err(RaftError::Fatal(error)) => Ok(Err(CallError::Storage(error.to_string()))),
-        }
+/// The voters that remain without this director, or `None` if it is not a voter. They must be able to form a
+/// quorum.
+pub fn voters_without(consensus: &Consensus, director: &Name) -> Result<Option<BTreeSet<u64>>, CallError> {
+    let mut rest = Group::of(consensus).voters;
+    if !consensus.members.id_of(director).is_some_and(|id| rest.remove(&id)) {
+        return Ok(None);
     }
-
-    /// The voters that remain without this director, or `None` if it is not a voter. They must be able to form a
-    /// quorum.
-    pub fn voters_without(&self, director: &Name) -> Result<Option<BTreeSet<u64>>, CallError> {
-        let mut rest = Group::of(self).voters;
-        if !self.members.id_of(director).is_some_and(|id| rest.remove(&id)) {
-            return Ok(None);
-        }
-        let (reached, missing): (Vec<u64>, Vec<u64>) = rest.iter().partition(|id| self.counts_on(**id));
-        if reached.len() > rest.len() / 2 {
-            return Ok(Some(rest));
-        }
-        let names = missing.into_iter().filter_map(|id| Some(self.members.name_of(id)?.to_string()));
-        Err(CallError::InvalidTarget(format!(
-            "cannot remove director '{director}', because the cluster would lose its quorum: first start or remove {}",
-            names.collect::<Vec<_>>().join(", ")
-        )))
+    let (reached, missing): (Vec<u64>, Vec<u64>) = rest.iter().partition(|id| counts_on(consensus, **id));
+    if reached.len() > rest.len() / 2 {
+        return Ok(Some(rest));
     }
+    let names = missing.into_iter().filter_map(|id| Some(consensus.members.name_of(id)?.to_string()));
+    Err(CallError::InvalidTarget(format!(
+        "cannot remove director '{director}', because the cluster would lose its quorum: first start or remove {}",
+        names.collect::<Vec<_>>().join(", ")
+    )))
+}
 
-    /// A leader does not vote itself out: the next one does that, when it is asked again.
-    async fn leave_it_to_another<T>(&self) -> Result<Result<T, CallError>, NotLeader> {
-        match self.best_leader() {
-            Some(successor) if self.hand_over(&successor).await => Err(NotLeader),
-            _ => Ok(Err(CallError::InvalidTarget(format!(
-                "director '{}' is the leader, and no other director took over: try again when another director is \
-                 healthy",
-                self.own
-            )))),
-        }
+/// A leader does not vote itself out: the next one does that, when it is asked again.
+async fn leave_it_to_another<T>(consensus: &Consensus) -> Result<Result<T, CallError>, NotLeader> {
+    match next_leader(consensus) {
+        Some(successor) if hand_over(consensus, &successor).await => Err(NotLeader),
+        _ => Ok(Err(CallError::InvalidTarget(format!(
+            "director '{}' is the leader, and no other director took over: try again when another director is \
+             healthy",
+            consensus.own
+        )))),
     }
 }
 

@@ -1,4 +1,4 @@
-//! The other directors' reports, collected once a second: the id of each store, the end of its log, and the time there.
+//! The history of the other directors' logs, collected once a second: the id of each store, the end of its log, and the time there.
 //!
 //! The vote of a reinstalled machine does not count, although Raft lists it. An operator must see that before stopping
 //! another director.
@@ -11,14 +11,12 @@ use parking_lot::Mutex;
 use tokio::sync::Notify;
 use twinrail_common::clock;
 use twinrail_failover::Moment;
-use twinrail_failover::vlan_probes::Findings;
-use twinrail_proto::domain::{DirectorId, Name, UnixMillis};
-use twinrail_proto::grpc::internal::v1::{LanProbes, NetworkReport, SanProbes, StoredChange};
-use twinrail_proto::grpc::v1::Carrier;
+use twinrail_proto::domain::{Name, UnixMillis};
+use twinrail_proto::grpc::internal::v1::StoredChange;
 use twinrail_raft_store::state::{Branch, Vocabulary};
 
-use crate::raft::high_water::Position;
-use crate::raft::{Callers, HighWater, History, Hopeless, Settled};
+use super::high_water::Position;
+use super::{Callers, HighWater, History, Hopeless, Settled};
 
 /// What was said longer ago counts for nothing.
 const FRESH: Duration = Duration::from_secs(4);
@@ -38,18 +36,9 @@ pub enum Vote {
 
 #[derive(Default)]
 pub struct Peers {
-    /// What this director tells the others of its frames.
-    pub own_datapath: Mutex<Option<Carrier>>,
-    pub own_network: Mutex<Arc<NetworkReport>>,
-    pub own_probes: Mutex<BTreeMap<String, LanProbes>>,
-    pub own_san_probes: Mutex<BTreeMap<String, SanProbes>>,
-    /// The SANs whose probes have just failed, and whose portals are to be checked.
-    pub doubted_sans: Mutex<BTreeSet<Name>>,
-    /// What this director concludes from the VLAN probes of all directors.
-    pub vlan_findings: Mutex<Arc<Findings>>,
-    pub(crate) told: Mutex<BTreeMap<u64, Told>>,
+    pub(super) told: Mutex<BTreeMap<u64, Told>>,
     /// What time it was for the cluster when its clocks were last compared. This machine's may be set at any moment.
-    pub(crate) compared: Mutex<Option<(UnixMillis, Moment)>>,
+    pub(super) compared: Mutex<Option<(UnixMillis, Moment)>>,
     /// What they say of this one.
     pub high_water: Arc<HighWater>,
     /// Whether there is a cluster with them.
@@ -64,31 +53,24 @@ pub struct Peers {
 }
 
 #[derive(Default)]
-pub(crate) struct Told {
-    pub(crate) last: Option<(Moment, Answer)>,
+pub(super) struct Told {
+    pub(super) last: Option<(Moment, Answer)>,
     /// The furthest that this director has seen its log.
-    pub(crate) seen: u64,
+    pub(super) seen: u64,
     /// The newest entry that it was seen to have applied.
-    pub(crate) applied: Position,
+    pub(super) applied: Position,
     /// By how many milliseconds its clock is ahead of this director's.
-    pub(crate) ahead: Option<i64>,
-    /// In per cent; 0: not known.
-    pub(crate) disk_used: u32,
-    pub(crate) version: String,
-    pub(crate) carrier: Option<Carrier>,
-    pub(crate) network: Arc<NetworkReport>,
-    /// As it said last.
-    pub(crate) security: twinrail_proto::grpc::v1::Security,
+    pub(super) ahead: Option<i64>,
     /// Whether it follows a leader, or leads; None: it does not say.
-    pub(crate) follows: Option<bool>,
+    pub(super) follows: Option<bool>,
     /// How many that vote answer it, itself among them, and how many vote.
-    pub(crate) hears: (u32, u32),
+    pub(super) hears: (u32, u32),
     /// None: it has not answered yet, or it refuses this director.
-    pub(crate) vocabulary: Option<Vocabulary>,
+    pub(super) vocabulary: Option<Vocabulary>,
     /// The other cluster that it has belonged to for some seconds.
-    pub(crate) elsewhere: Option<Elsewhere>,
+    pub(super) elsewhere: Option<Elsewhere>,
     /// The other cluster to which it belongs, and will: it has changes that this one lacks.
-    pub(crate) stays: Option<Elsewhere>,
+    pub(super) stays: Option<Elsewhere>,
 }
 
 #[derive(Clone)]
@@ -100,7 +82,7 @@ pub struct Elsewhere {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Answer {
+pub(super) enum Answer {
     At {
         applied: u64,
         last: u64,
@@ -120,26 +102,9 @@ impl Peers {
         self.told.lock().get(&id)?.vocabulary
     }
 
-    /// This director's report for the others.
-    pub fn network_report(&self) -> NetworkReport {
-        let probes = self.own_probes.lock().clone();
-        let sans = self.own_san_probes.lock().clone();
-        NetworkReport { probes, sans, ..NetworkReport::clone(&self.own_network.lock()) }
-    }
-
-    /// A director's last report, and the time of its last answer.
-    pub fn last_network(&self, id: DirectorId) -> Option<(Moment, Arc<NetworkReport>)> {
-        let all = self.told.lock();
-        let told = all.get(&id.0)?;
-        Some((told.last.as_ref()?.0, told.network.clone()))
-    }
-
-    /// The other directors' reports that are younger than `max_age`.
-    pub fn recent_networks(&self, max_age: Duration, now: Moment) -> Vec<(DirectorId, Arc<NetworkReport>)> {
-        let is_recent = |told: &Told| matches!(told.last, Some((at, Answer::At { .. })) if now.since(at) < max_age);
-        let all = self.told.lock();
-        let recent = all.iter().filter(|(_, told)| is_recent(told));
-        recent.map(|(id, told)| (DirectorId(*id), told.network.clone())).collect()
+    /// Forgets the directors that are no longer listed.
+    pub fn retain(&self, is_listed: impl Fn(u64) -> bool) {
+        self.told.lock().retain(|id, _| is_listed(*id));
     }
 
     /// Whether that director's vote is rejected, according to its last response.
@@ -148,7 +113,7 @@ impl Peers {
     }
 
     /// By how many milliseconds their clocks are ahead of this one.
-    pub(crate) fn clocks_ahead(&self, now: Moment) -> Vec<i64> {
+    pub(super) fn clocks_ahead(&self, now: Moment) -> Vec<i64> {
         self.told.lock().values().filter_map(|it| it.ahead(now)).collect()
     }
 
@@ -179,19 +144,19 @@ impl Peers {
     }
 
     /// Whether that director said last that a majority answers it.
-    pub(crate) fn calls_majority(&self, id: u64) -> bool {
+    pub(super) fn calls_majority(&self, id: u64) -> bool {
         self.told.lock().get(&id).is_some_and(|Told { hears: (answer, vote), .. }| 2 * answer > *vote)
     }
 
     /// How many of these say that they belong to this cluster.
-    pub(crate) fn heard(&self, voters: &BTreeSet<u64>, now: Moment) -> usize {
+    pub fn heard(&self, voters: &BTreeSet<u64>, now: Moment) -> usize {
         let here = |it: &Told| it.is_fresh(now) && matches!(it.last, Some((_, Answer::At { .. })));
         self.told.lock().iter().filter(|(id, it)| voters.contains(id) && here(it)).count()
     }
 }
 
 impl Told {
-    pub(crate) fn hear(&mut self, answer: Answer, now: Moment) {
+    pub(super) fn hear(&mut self, answer: Answer, now: Moment) {
         // Of its log the end may still be taken back.
         if let Answer::At { applied, .. } = answer {
             self.seen = self.seen.max(applied);
@@ -199,7 +164,7 @@ impl Told {
         self.last = Some((now, answer));
     }
 
-    pub(crate) fn lacked(&self) -> Option<StoredChange> {
+    pub(super) fn lacked(&self) -> Option<StoredChange> {
         match &self.last {
             Some((_, Answer::Parted(change))) => Some(*change),
             _ => None,
@@ -215,7 +180,7 @@ impl Told {
         self.ahead.filter(|_| self.is_fresh(now))
     }
 
-    pub(crate) fn vote(&self, own: u64, now: Moment) -> Vote {
+    pub(super) fn vote(&self, own: u64, now: Moment) -> Vote {
         match &self.last {
             Some((at, answer)) if now.since(*at) < FRESH => match answer {
                 Answer::At { last, .. } if *last < self.seen || last + FAR_BEHIND < own => Vote::CatchingUp,

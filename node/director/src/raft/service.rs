@@ -1,3 +1,4 @@
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use openraft::async_runtime::WatchReceiver;
@@ -8,20 +9,22 @@ use tonic::metadata::{Ascii, MetadataValue};
 use tonic::{Request, Response, Status, Streaming};
 use twinrail_common::clock::{self, unix_millis};
 use twinrail_common::link::{DIRECTOR_KEY, STORE_KEY};
-use twinrail_common::process::version;
 use twinrail_proto::domain::Revision;
 use twinrail_proto::grpc::internal::v1::raft_service_server::{RaftService, RaftServiceServer};
-use twinrail_proto::grpc::internal::v1::{DescribeStoreRequest, DescribeStoreResponse, Payload, StoredChange, Term};
+use twinrail_proto::grpc::internal::v1::{
+    DescribeStoreRequest, DescribeStoreResponse, NetworkReport, Payload, StoredChange, Term,
+};
 use twinrail_raft_store::raft::{LogId, Snapshot, SnapshotMeta, TypeConfig, Vote};
 use twinrail_raft_store::state::Vocabulary;
-use twinrail_raft_store::store::{check_snapshot, disk_used, snapshot_state};
+use twinrail_raft_store::store::{check_snapshot, snapshot_state};
 
-use super::branch::{self, read_branches, write_branches};
+use super::branch::{read_branches, write_branches};
 use super::codec::{decode, encode};
+use super::consensus::Consensus;
 use super::high_water::{APPLIED_KEY, HOLDS_KEY, Position};
-use super::history::{self, parted_logs};
+use super::history::parted_logs;
 use super::wire::{AppendAnswer, VoteMessage};
-use crate::cluster::core::{Handles, SharedCore};
+use super::{branch, history};
 
 /// The largest message of the internal services: an append of the most entries that openraft batches.
 pub const MAX_MESSAGE: usize = 64 << 20;
@@ -40,13 +43,13 @@ pub struct SnapshotHeader {
 /// The receiving side of Raft between directors. Every answer says of which store it is: a candidate or leader counts none
 /// of a machine that has lost, or never had, the store that claimed its id.
 pub struct RaftEndpoint {
-    core: SharedCore,
+    consensus: Arc<Consensus>,
     store_id: MetadataValue<Ascii>,
 }
 
 impl RaftEndpoint {
-    pub fn service(core: SharedCore) -> RaftServiceServer<Self> {
-        let endpoint = Self { store_id: core.store_id.parse().expect("it was sent in headers before"), core };
+    pub fn service(consensus: Arc<Consensus>) -> RaftServiceServer<Self> {
+        let endpoint = Self { store_id: consensus.store_id.parse().expect("it was sent in headers before"), consensus };
         RaftServiceServer::new(endpoint).max_decoding_message_size(MAX_MESSAGE).max_encoding_message_size(MAX_MESSAGE)
     }
 
@@ -62,31 +65,31 @@ impl RaftEndpoint {
 
     /// Whether it comes from a director of the same cluster. One without a state takes whatever it gets.
     fn check_branch<T>(&self, request: &Request<T>) -> Result<(), Status> {
-        let Handles { config, state, peers, .. } = &**self.core;
+        let Consensus { cluster, state, peers, .. } = &*self.consensus;
         let own = {
             let state = state.read();
             state.cluster().map(|_| state.branch())
         };
         let is_ahead = state.voters() > 1 && index_in(request, APPLIED_KEY) < state.applied().borrow().0;
         match own {
-            Some(own) => branch::check(request, &config.cluster, own, is_ahead),
-            None => peers.history.first_branch.check(request, &config.cluster, clock::now()),
+            Some(own) => branch::check(request, cluster, own, is_ahead),
+            None => peers.history.first_branch.check(request, cluster, clock::now()),
         }
     }
 
     /// Of a director that leads alone, from an old copy of its store: whether its snapshot lacks changes that are here.
     fn check_snapshot_of(&self, alone: bool, data: &[u8]) -> Result<(), Status> {
-        if !alone || self.core.state.voters() < 2 {
+        if !alone || self.consensus.state.voters() < 2 {
             return Ok(());
         }
         let theirs = snapshot_state(data).map_err(|error| Status::data_loss(error.to_string()))?;
-        if self.core.state.read().would_lose_to(&theirs) { Err(parted_logs()) } else { Ok(()) }
+        if self.consensus.state.read().would_lose_to(&theirs) { Err(parted_logs()) } else { Ok(()) }
     }
 
     /// The leader of the cluster that this director belongs to, if that has lived for a while, or 0.
     fn settled_leader(&self) -> u64 {
-        let leader = self.core.raft.server_metrics().borrow_watched().current_leader;
-        leader.filter(|_| self.core.peers.settled.lasts(clock::now())).unwrap_or(0)
+        let leader = self.consensus.raft.server_metrics().borrow_watched().current_leader;
+        leader.filter(|_| self.consensus.peers.settled.lasts(clock::now())).unwrap_or(0)
     }
 
     /// The request of a candidate that openraft may vote for.
@@ -95,7 +98,7 @@ impl RaftEndpoint {
         what: &'static str,
         request: &Request<Payload>,
     ) -> Result<VoteRequest<TypeConfig>, Status> {
-        let peers = &self.core.peers;
+        let peers = &self.consensus.peers;
         if !peers.history.looked_around.load(Ordering::Relaxed) {
             return Err(Status::unavailable(
                 "this director has just started and is still checking for another cluster",
@@ -103,9 +106,10 @@ impl RaftEndpoint {
         }
         self.check_branch(request)?;
         let candidate_has = index_in(request, APPLIED_KEY).max(index_in(request, HOLDS_KEY));
-        peers.high_water.check(self.core.newest_entry(), candidate_has)?;
+        peers.high_water.check(self.consensus.newest_entry(), candidate_has)?;
         let message: VoteMessage = decode(what, request.get_ref())?;
-        let rpc = message.request(self.core.raft.with_raft_state(|state| *state.vote_ref()).await.map_err(failed)?);
+        let rpc =
+            message.request(self.consensus.raft.with_raft_state(|state| *state.vote_ref()).await.map_err(failed)?);
         peers.high_water.check_candidate(position(rpc.last_log_id), clock::now())?;
         Ok(rpc)
     }
@@ -155,30 +159,30 @@ impl RaftService for RaftEndpoint {
     async fn append_entries(&self, request: Request<Payload>) -> Result<Response<Payload>, Status> {
         self.check_branch(&request)?;
         let rpc: AppendEntriesRequest<TypeConfig> = decode("an append", request.get_ref())?;
-        self.core.peers.history.check_leader(&self.core.raft, &rpc).await?;
-        let answer = AppendAnswer::new(self.core.raft.append_entries(rpc).await.map_err(failed)?);
+        self.consensus.peers.history.check_leader(&self.consensus.raft, &rpc).await?;
+        let answer = AppendAnswer::new(self.consensus.raft.append_entries(rpc).await.map_err(failed)?);
         if !matches!(answer, AppendAnswer::HigherVote(_)) {
-            self.core.peers.settled.note(clock::now());
+            self.consensus.peers.settled.note(clock::now());
         }
         self.answer("an append's answer", &answer)
     }
 
     async fn vote(&self, request: Request<Payload>) -> Result<Response<Payload>, Status> {
         let rpc = self.electable("a vote request", &request).await?;
-        let answer = self.core.raft.vote(rpc).await.map_err(failed)?;
+        let answer = self.consensus.raft.vote(rpc).await.map_err(failed)?;
         self.answer("a vote", &answer)
     }
 
     async fn pre_vote(&self, request: Request<Payload>) -> Result<Response<Payload>, Status> {
         let rpc = self.electable("a pre-vote request", &request).await?;
-        let answer = self.core.raft.pre_vote(rpc).await.map_err(failed)?;
+        let answer = self.consensus.raft.pre_vote(rpc).await.map_err(failed)?;
         self.answer("a pre-vote", &answer)
     }
 
     async fn transfer_leader(&self, request: Request<Payload>) -> Result<Response<Payload>, Status> {
         self.check_branch(&request)?;
         let rpc = decode("a leadership transfer", request.get_ref())?;
-        let answer = self.core.raft.handle_transfer_leader(rpc).await.map_err(failed)?;
+        let answer = self.consensus.raft.handle_transfer_leader(rpc).await.map_err(failed)?;
         self.answer("a transfer's answer", &answer)
     }
 
@@ -188,7 +192,7 @@ impl RaftService for RaftEndpoint {
         let (SnapshotHeader { vote, meta }, data) = receive_snapshot(request.into_inner()).await?;
         self.check_snapshot_of(alone, &data)?;
         let snapshot = Snapshot { meta, snapshot: data };
-        let answer = self.core.raft.install_full_snapshot(vote, snapshot).await.map_err(failed)?;
+        let answer = self.consensus.raft.install_full_snapshot(vote, snapshot).await.map_err(failed)?;
         self.answer("a snapshot's answer", &answer)
     }
 
@@ -196,12 +200,12 @@ impl RaftService for RaftEndpoint {
         &self,
         request: Request<DescribeStoreRequest>,
     ) -> Result<Response<DescribeStoreResponse>, Status> {
-        let Handles { config, raft, state, peers, .. } = &**self.core;
+        let Consensus { directors, raft, state, peers, .. } = &*self.consensus;
         let &DescribeStoreRequest { seen, branch, lacks, newest: theirs, ref branches } = request.get_ref();
         let asking = request.metadata().get(DIRECTOR_KEY).and_then(|it| it.to_str().ok()?.parse().ok());
         if branch == state.read().branch() {
             peers.callers.note(clock::now());
-            peers.high_water.remember(seen, self.core.newest_entry());
+            peers.high_water.remember(seen, self.consensus.newest_entry());
         }
         // This store may be another one by now.
         let is_here = |it: StoredChange| state.read().has_change(Revision(it.revision), it.at);
@@ -220,7 +224,7 @@ impl RaftService for RaftEndpoint {
         let used = raft.is_initialized().await.map_err(failed)?;
         let last_applied = raft.metrics().borrow_watched().last_applied;
         let last = raft.with_raft_state(|it| it.log_ids.last().copied()).await.map_err(failed)?;
-        let disk_used = disk_used(&config.data_dir).unwrap_or(0);
+        let report = directors.own();
         Ok(self.signed(DescribeStoreResponse {
             used,
             applied: last_applied.map_or(0, |it| it.index),
@@ -233,11 +237,11 @@ impl RaftService for RaftEndpoint {
             follows: Some(peers.settled.is_led(clock::now())),
             leader: self.settled_leader(),
             clock: unix_millis(),
-            disk_used,
-            version: version().to_owned(),
-            network: Some(peers.network_report()),
-            carrier: peers.own_datapath.lock().clone(),
-            security: self.core.security.shown().into(),
+            disk_used: report.disk_used,
+            version: report.version.clone(),
+            network: Some(NetworkReport::clone(&report.network)),
+            carrier: report.datapath.clone(),
+            security: report.security.into(),
             vocabulary: Vocabulary::NEWEST.0,
             branches: write_branches(&own),
             stays: would_lose || peers.history.stays.load(Ordering::Relaxed),

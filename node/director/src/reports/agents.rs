@@ -8,7 +8,7 @@ use parking_lot::Mutex;
 use tokio::sync::{Notify, mpsc, oneshot};
 use tonic::Status;
 use twinrail_common::clock;
-use twinrail_common::status::reason::{problem, reason_of};
+use twinrail_common::status::reason::reason_of;
 use twinrail_control::ServerPath;
 use twinrail_failover::Moment;
 use twinrail_failover::spares::{Defined, Offer};
@@ -18,12 +18,13 @@ use twinrail_proto::grpc::internal::v1::device_report::Device;
 use twinrail_proto::grpc::internal::v1::inspect_server_response::Contact;
 use twinrail_proto::grpc::internal::v1::{
     ApplicationReport, CaProgress, DefinedApplication, DeviceReport, DirectorMessage, Inspection, InspectionResult,
-    Lun, PathReport, PreparedReport, QosReport, VhbaPath,
+    Lun, PathReport, PreparedReport, QosReport,
 };
 use twinrail_proto::grpc::v1::{Carrier, PathQuality, Problem, Reason};
 use twinrail_security::Seconds;
-
-use crate::cluster::calls::convert::server_paths;
+use twinrail_status::luns::VhbaReport;
+use twinrail_status::observed::Cause;
+use twinrail_status::verdict;
 
 /// The stream to an agent. It does not keep the stream open.
 type Outgoing = mpsc::WeakSender<Result<DirectorMessage, Status>>;
@@ -47,7 +48,7 @@ struct Attached {
     session: u64,
     wake: Arc<Notify>,
     followed: (Revision, Epoch),
-    devices: BTreeMap<AdapterId, DeviceState>,
+    devices: BTreeMap<AdapterId, verdict::Device>,
     vhbas: BTreeMap<AdapterId, VhbaReport>,
     carriers: BTreeMap<AdapterId, Carrier>,
     qos: QosReport,
@@ -73,25 +74,6 @@ impl Attached {
     fn ca_step(&self, fingerprint: &str) -> Option<CaStep> {
         CaStep::from_number(self.ca_progress.as_ref().filter(|progress| progress.fingerprint == fingerprint)?.step)
     }
-}
-
-/// A vHBA as its server's agent has it.
-#[derive(Clone, Debug, Default, PartialEq)]
-pub struct VhbaReport {
-    pub luns: Vec<Lun>,
-    pub path: VhbaPath,
-}
-
-/// How an adapter's device is on its server, as far as this director was told.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum DeviceState {
-    /// The server's agent is not attached here.
-    Unattached,
-    /// The agent has not spoken of it.
-    Unheard,
-    Up,
-    /// Why the agent cannot create it, or why it passes no traffic.
-    Failed(Problem),
 }
 
 impl AgentHub {
@@ -193,12 +175,8 @@ impl AgentHub {
         followed.reduce(|one, other| (one.0.max(other.0), one.1.max(other.1))).filter(|(revision, _)| revision.0 > 0)
     }
 
-    /// How the device of this adapter is on this server.
-    pub fn device(&self, server: &Name, adapter: AdapterId) -> DeviceState {
-        match self.agents.lock().get(server) {
-            Some(agent) => agent.devices.get(&adapter).cloned().unwrap_or(DeviceState::Unheard),
-            None => DeviceState::Unattached,
-        }
+    pub fn device(&self, server: &Name, adapter: AdapterId) -> verdict::Device {
+        self.agents.lock().get(server).and_then(|agent| agent.devices.get(&adapter).cloned()).unwrap_or_default()
     }
 
     /// The problems that the server's agent reported.
@@ -348,8 +326,8 @@ impl AgentHub {
             for Device { adapter, problem: text, luns, vhba, carrier, reason } in report.devices {
                 agent.carriers.extend(carrier.map(|it| (AdapterId(adapter), it)));
                 let state = match reason_of(reason, &text) {
-                    Reason::Unspecified => DeviceState::Up,
-                    reason => DeviceState::Failed(problem(reason, text)),
+                    Reason::Unspecified => verdict::Device::Up,
+                    reason => verdict::Device::Failed(Cause::new(reason, text)),
                 };
                 agent.devices.insert(AdapterId(adapter), state);
                 agent.vhbas.extend(vhba.map(|path| (AdapterId(adapter), VhbaReport { luns, path })));
@@ -373,6 +351,11 @@ fn read_defined(defined: &[DefinedApplication]) -> BTreeMap<Name, Defined> {
     defined.iter().filter_map(read).collect()
 }
 
+pub fn server_paths(report: &PathReport) -> Vec<ServerPath> {
+    let paths = report.paths.iter();
+    paths.filter_map(|it| Some((Name::new(&it.director).ok()?, *Rail::ALL.get(it.rail as usize)?, it.up))).collect()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -385,22 +368,22 @@ mod tests {
             let devices = said.iter().map(|&(adapter, it)| Device { adapter, problem: it.into(), ..Device::default() });
             hub.on_devices(&server, session, DeviceReport { devices: devices.collect(), ..DeviceReport::default() });
         };
-        assert_eq!(device(1), DeviceState::Unattached);
+        assert_eq!(device(1), verdict::Device::Unreported);
         let (session, _) = hub.attach(&server, tokio::sync::mpsc::channel(1).0.downgrade());
-        assert_eq!(device(1), DeviceState::Unheard);
+        assert_eq!(device(1), verdict::Device::Unreported);
         say(session, &[(1, ""), (2, "the name is taken")]);
         assert_eq!(
             (device(1), device(2)),
-            (DeviceState::Up, DeviceState::Failed(problem(Reason::Unknown, "the name is taken")))
+            (verdict::Device::Up, verdict::Device::Failed(Cause::new(Reason::Unknown, "the name is taken")))
         );
         say(session, &[(2, "")]);
-        assert_eq!((device(1), device(2)), (DeviceState::Unheard, DeviceState::Up));
+        assert_eq!((device(1), device(2)), (verdict::Device::Unreported, verdict::Device::Up));
         let (newer, _) = hub.attach(&server, tokio::sync::mpsc::channel(1).0.downgrade());
         say(session, &[(1, "")]);
-        assert_eq!(device(1), DeviceState::Unheard, "a session that was replaced says nothing any more");
+        assert_eq!(device(1), verdict::Device::Unreported, "a session that was replaced says nothing any more");
         hub.detach(&server, session);
-        assert_eq!(device(1), DeviceState::Unheard, "its end changes nothing");
+        assert_eq!(device(1), verdict::Device::Unreported, "its end changes nothing");
         hub.detach(&server, newer);
-        assert_eq!(device(1), DeviceState::Unattached);
+        assert_eq!(device(1), verdict::Device::Unreported);
     }
 }

@@ -9,11 +9,16 @@
 //! ```
 
 pub mod agents;
+pub mod applications;
 pub mod clones;
 pub mod coverage;
+pub mod directors;
+pub mod graces;
+pub mod handle;
 pub mod history;
 pub mod history_table;
-pub mod homeless;
+pub mod networks;
+pub mod problem_queries;
 pub mod problems;
 pub mod profiles;
 pub mod rates;

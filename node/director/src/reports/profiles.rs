@@ -1,75 +1,41 @@
-//! Whether an adapter's device works on its server. Both the adapter's status and the list of problems use this.
+//! Collects what this director knows of a deployed profile, for [`twinrail_status::verdict`].
 
-use twinrail_common::status::reason::{problem, reason_of};
-use twinrail_proto::domain::{AdapterId, Name};
-use twinrail_proto::grpc::v1::{self, Reason};
+use twinrail_proto::domain::{Adapter, Name, Profile, Revision};
+use twinrail_proto::grpc::v1::ApplicationStatus;
+use twinrail_raft_store::state::State;
+use twinrail_status::observed::{Cause, ProfileReport};
+use twinrail_status::profiles::network_of;
+use twinrail_status::verdict::{self, AdapterFacts};
 
-use super::agents::{DeviceState, VhbaReport};
-use crate::cluster::calls::cluster::Cluster;
+use super::handle::Reports;
 
-impl Cluster {
-    /// The state and problem of a device that is not up. `has_home`: whether a director serves the adapter.
-    pub fn device_fault(
+impl Reports {
+    pub fn adapter_facts(&self, server: &Name, adapter: &Adapter<'_>) -> AdapterFacts {
+        let home = adapter.home.director.as_ref();
+        let stand_in = self.director_in_use(server, adapter.id).filter(|director| Some(director) != home);
+        // With a quorum, a stand-in is about to become the home or to hand the adapter back.
+        let director = stand_in.as_ref().filter(|_| !self.has_quorum_lease()).or(home);
+        let is_served = director.is_some_and(|director| !self.is_no_home(director, &network_of(adapter)))
+            || self.serves_in_grace(server, adapter.id, home);
+        let device = self.agents.device(server, adapter.id);
+        AdapterFacts { device, vhba: self.agents.vhba(server, adapter.id), is_served, stand_in }
+    }
+
+    /// Why this director cannot know whether the adapter works.
+    pub fn doubt_about(&self, server: &Name, adapter: &Adapter<'_>) -> Option<Cause> {
+        let is_in_grace = || self.serves_in_grace(server, adapter.id, adapter.home.director.as_ref());
+        let no_quorum = self.quorum_problem().filter(|_| !is_in_grace());
+        no_quorum.or_else(|| self.contact_problem(server)).map(Cause::from)
+    }
+
+    pub fn profile_report(
         &self,
+        state: &State,
+        (profile, revision): (&Profile, Revision),
         server: &Name,
-        adapter: AdapterId,
-        has_home: bool,
-    ) -> Option<(v1::DeviceState, v1::Problem)> {
-        let cause = match self.core().agents.device(server, adapter) {
-            DeviceState::Failed(cause) => return Some((state_for(cause.reason()), cause)),
-            _ if !has_home => problem(Reason::NoHome, "no director serves it"),
-            DeviceState::Unattached | DeviceState::Unheard => problem(Reason::DeviceNotReported, ""),
-            DeviceState::Up => match self.vhba(server, adapter)? {
-                report if report.path.director.is_empty() => {
-                    problem(Reason::HomeNotReady, "its home does not accept commands yet")
-                }
-                report => useless(&report)?,
-            },
-        };
-        Some((v1::DeviceState::Pending, cause))
-    }
-}
-
-/// Describes the LUNs in a vHBA's mask that the SAN does not present.
-pub fn missing_luns(
-    wwpn: &impl std::fmt::Display,
-    mask: impl Iterator<Item = u32>,
-    is_presented: impl Fn(u32) -> bool,
-) -> Option<String> {
-    let absent: Vec<String> = mask.filter(|lun| !is_presented(*lun)).map(|lun| lun.to_string()).collect();
-    (!absent.is_empty()).then(|| format!("WWPN {wwpn} sees no LUN {} on the SAN", absent.join(", ")))
-}
-
-/// What is wrong with the disks of a vHBA, if none of them can be used. Arrays show a controller beside them, which has no size.
-fn useless(report: &VhbaReport) -> Option<v1::Problem> {
-    let mut disks = report.luns.iter().filter(|it| it.octets > 0);
-    let first = disks.clone().next()?;
-    let text = format!("LUN {}: {}", first.lun, first.problem);
-    disks.all(|it| !it.problem.is_empty()).then(|| problem(reason_of(first.reason, &text), text))
-}
-
-/// Of a device for which the agent reports this problem.
-fn state_for(reason: Reason) -> v1::DeviceState {
-    match reason {
-        Reason::LinkDown | Reason::WrongMac => v1::DeviceState::Down,
-        _ => v1::DeviceState::Failed,
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use twinrail_proto::grpc::internal::v1 as internal;
-
-    use super::*;
-
-    #[test]
-    fn a_vhba_is_useless_when_none_of_its_disks_can_be_used() {
-        let lun =
-            |lun, octets, problem: &str| internal::Lun { lun, octets, problem: problem.into(), ..Default::default() };
-        let said = |luns: &[internal::Lun]| useless(&VhbaReport { luns: luns.to_vec(), path: Default::default() });
-        let controller = || lun(0, 0, "the unit is not a disk");
-        assert_eq!(said(&[controller()]), None);
-        assert_eq!(said(&[controller(), lun(1, 9, "too long"), lun(2, 9, "")]), None);
-        assert_eq!(said(&[controller(), lun(1, 9, "too long")]), Some(problem(Reason::Unknown, "LUN 1: too long")));
+        application: Option<&ApplicationStatus>,
+    ) -> ProfileReport {
+        let adapters = profile.adapters().map(|adapter| (adapter.id, self.adapter_facts(server, &adapter))).collect();
+        verdict::report(state, (profile, revision), &adapters, application)
     }
 }

@@ -5,20 +5,20 @@ use twinrail_proto::domain::{AdapterId, LunNumber, Name};
 use twinrail_proto::grpc::internal::v1::Lun;
 use twinrail_proto::grpc::v1::{Problem, Reason};
 use twinrail_raft_store::state::{State, Vocabulary};
+use twinrail_status::luns::found_lun;
 
-use crate::cluster::calls::cluster::Cluster;
-use crate::serving::servers::lun_rules::found_lun;
+use super::handle::Reports;
 
 /// The number of other vHBAs that a warning names.
 const NAMED: usize = 3;
 
-impl Cluster {
+impl Reports {
     /// A warning for each LUN of the vHBA that another profile also has. It looks at all servers' reports.
     pub fn shared_disks(&self, state: &State, adapter: AdapterId) -> Vec<Problem> {
         let Some((profile, _)) = state.adapter(adapter) else { return Vec::new() };
-        let report = profile.binding.as_ref().and_then(|binding| self.vhba(&binding.server, adapter));
+        let report = profile.binding.as_ref().and_then(|binding| self.agents.vhba(&binding.server, adapter));
         let warning = |lun: &Lun| {
-            let candidates = self.core().agents.vhbas_with(lun).into_iter();
+            let candidates = self.agents.vhbas_with(lun).into_iter();
             let others: Vec<String> =
                 candidates.filter_map(|other| sharer(state, adapter, lun, other)).take(NAMED).collect();
             let is_guarded = state.level() >= Vocabulary::RELEASE_0_6 && !profile.shares_lun(adapter, lun.lun);

@@ -12,6 +12,7 @@ use twinrail_proto::grpc::internal::v1::{
 };
 use twinrail_proto::grpc::v1::{RestartDirectorRequest, RestartDirectorResponse, TestDuplicateLoginResponse, Traffic};
 
+use super::traffic::home::own_traffic;
 use crate::cluster::core::SharedCore;
 use crate::machine::vhba::{Facts, milliseconds, phase_times};
 
@@ -31,7 +32,7 @@ impl HomeService for HomeEndpoint {
     }
 
     async fn read_traffic(&self, request: Request<ReadTrafficRequest>) -> Result<Response<Traffic>, Status> {
-        Ok(Response::new(self.core.own_traffic(request.into_inner())))
+        Ok(Response::new(own_traffic(&self.core, request.into_inner())))
     }
 
     async fn restart(

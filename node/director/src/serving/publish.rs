@@ -58,7 +58,8 @@ fn publish_vnics(core: &Core, problems: &mut ProblemLog) -> BTreeMap<AdapterId, 
     let wanted = table.adapters.iter().filter(|it| it.state == Carry::Carry);
     let wanted: Vec<(AdapterId, Epoch, Name)> = wanted.map(|it| (it.id, it.epoch, it.lan.clone())).collect();
     let report = core.frames.publish(table);
-    *core.peers.own_datapath.lock() = Some(write_datapath_kind(core.frames.datapath_kind()));
+    let datapath_kind = Some(write_datapath_kind(core.frames.datapath_kind()));
+    core.reports.directors.update_own(|report| report.datapath = datapath_kind);
     problems.tell(&report.problems, "the forwarding table");
     let without_port = report.problems.iter().filter_map(|it| match it {
         Problem::Port { lan, .. } | Problem::UnknownLan { lan, .. } => Some(lan),

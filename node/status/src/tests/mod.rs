@@ -5,6 +5,7 @@ mod fixture;
 mod list;
 mod planned;
 mod tasks;
+mod verdict;
 
 use twinrail_proto::domain::*;
 use twinrail_raft_store::state::State;

@@ -17,6 +17,8 @@ import { type Field, under } from "../forms/fields";
 import { last, short } from "../model/format";
 import { caller, find } from "../model/store";
 import { term } from "../model/wording";
+import { application } from "./application";
+import { text } from "./builders";
 import type { Change } from "./change";
 import * as settings from "./settings";
 
@@ -33,7 +35,7 @@ const { SERVER_ADMIN, NETWORK_ADMIN, STORAGE_ADMIN } = Role;
 export const KINDS = {
   directors: { noun: "director", service: DirectorService, roles: [], fields: () => settings.director },
   servers: { noun: "server", service: ServerService, roles: [SERVER_ADMIN], fields: () => settings.server },
-  profiles: { noun: "profile", service: ProfileService, roles: [SERVER_ADMIN], fields: () => settings.application },
+  profiles: { noun: "profile", service: ProfileService, roles: [SERVER_ADMIN], fields: () => application },
   templates: { noun: "template", service: TemplateService, roles: [SERVER_ADMIN], fields: () => settings.template },
   vnics: { noun: "vNIC", service: VnicService, roles: [SERVER_ADMIN, NETWORK_ADMIN], fields: () => settings.vnic },
   vhbas: { noun: "vHBA", service: VhbaService, roles: [SERVER_ADMIN, STORAGE_ADMIN], fields: () => settings.vhba },
@@ -134,7 +136,7 @@ export function rename(kind: Kind, name: string): Change {
     verb: "Rename",
     method: method(kind, "Rename"),
     request: { name },
-    fields: [settings.text("new_id", "New name", { required: true })],
+    fields: [text("new_id", "New name", { required: true })],
     shows: (request) => name.slice(0, -last(name).length) + request.new_id,
   };
 }

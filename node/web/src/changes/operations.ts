@@ -13,9 +13,10 @@ import type { Option } from "../forms/fields";
 import { short } from "../model/format";
 import { serverCondition, serverNotes } from "../model/health";
 import { type Adapter, all, isVnic } from "../model/store";
+import { choice, text } from "./builders";
 import type { Change } from "./change";
 import { create, KINDS } from "./kinds";
-import { choice, description, every, freeName, gateways, name, pools, text } from "./settings";
+import { description, every, freeName, gateways, name, pools } from "./settings";
 
 const required = true;
 

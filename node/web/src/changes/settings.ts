@@ -3,16 +3,7 @@
 import type { JsonObject } from "@bufbuild/protobuf";
 import { DirectorRole } from "@v1/director";
 import type { Collection } from "../api/resources";
-import {
-  type Choice,
-  type Common,
-  type Draft,
-  type Field,
-  MAP_KEY,
-  type Option,
-  type Rows,
-  type Text,
-} from "../forms/fields";
+import { type Draft, type Field, MAP_KEY, type Option } from "../forms/fields";
 import {
   addresses,
   bandwidth,
@@ -20,36 +11,19 @@ import {
   integer,
   integers,
   keyValues,
-  keywords,
   lines,
   phrases,
   prefixLength,
-  profileNames,
   seconds,
   vlan,
 } from "../forms/notations";
-import { DEFAULT_RESTARTS } from "../model/application";
 import { short } from "../model/format";
 import { all } from "../model/store";
+import { application } from "./application";
+import { choice, flag, rows, text } from "./builders";
 import { DevicePicker, LunPicker, LunsPicker, TargetPicker } from "./pickers";
 
 const [required, advanced, wide] = [true, true, true];
-
-export function text(key: string, label: string, more?: Partial<Text>): Field {
-  return { kind: "text", key, label, ...more };
-}
-
-export function choice(key: string, label: string, options: () => Option[], more?: Partial<Choice>): Field {
-  return { kind: "choice", key, label, options, ...more };
-}
-
-function flag(key: string, label: string, more?: Partial<Common>): Field {
-  return { kind: "flag", key, label, ...more };
-}
-
-function rows(key: string, label: string, noun: string, fields: Field[], more?: Partial<Rows>): Field {
-  return { kind: "rows", key, label, noun, fields, ...more };
-}
 
 export function options(resources: { name: string }[]): Option[] {
   return resources.map(({ name }) => [name, short(name)]);
@@ -171,67 +145,6 @@ export const vhba: Field[] = [
   text("fixed_wwns.wwpn", "WWPN", { without: "wwn_pool", required }),
   text("fixed_wwns.wwnn", "WWNN", { without: "wwn_pool", required }),
   ...vhbaSettings,
-];
-
-export const application: Field[] = [
-  flag("vm", "Virtual machine", { hint: "The server provides the adapters to QEMU, and does not use them itself." }),
-  text("service", "Service", { hint: "An application that the server's configuration defines" }),
-  choice(
-    "on_failure",
-    "If the service fails",
-    () => [
-      ["ON_FAILURE_NOTHING", "Only report it"],
-      ["ON_FAILURE_RESTART", "Restart"],
-      ["ON_FAILURE_MOVE", "Restart, then move"],
-    ],
-    { none: "Default: restart" },
-  ),
-  text("max_restarts", "Maximum restarts", {
-    notation: integer,
-    placeholder: String(DEFAULT_RESTARTS),
-    hint: "On each server, 1 to 100",
-  }),
-  choice(
-    "on_server_loss",
-    "If the server is lost",
-    () => [
-      ["ON_SERVER_LOSS_STAY", "Stay"],
-      ["ON_SERVER_LOSS_SPARE", "Move to a spare"],
-    ],
-    { none: "Default: stay" },
-  ),
-  text("quorum_grace", "Quorum grace", {
-    notation: seconds,
-    placeholder: "Default",
-    hint: "How long traffic continues without a quorum, such as 7 d",
-  }),
-  text("memory_bytes", "Memory", { notation: bytes, hint: "What it needs on a spare, such as 48 GiB" }),
-  choice(
-    "priority",
-    "Priority on spares",
-    () => [
-      ["PROFILE_PRIORITY_HIGH", "High"],
-      ["PROFILE_PRIORITY_LOW", "Low"],
-    ],
-    { none: "Default: normal" },
-  ),
-  text("spare_labels", "Labels of the spare", { notation: keyValues, hint: "For example: rack=r1" }),
-  text("apart", "Keep apart in group", { hint: "Profiles of a group belong on different servers." }),
-  text("after", "Start after", { notation: profileNames, hint: "The profiles that the service needs, such as db" }),
-  flag("spare_old_server", "Make the old server a spare", {
-    hint: "After an automatic move, if it has no other profile",
-  }),
-  flag("maintenance", "Maintenance", { hint: "Suspends checks, restarts, remounts and automatic moves." }),
-  rows("mounts", "Mounts", "mount", [
-    text(MAP_KEY, "Name", { required, hint: "Mounted as /mnt/twinrail/PROFILE/NAME" }),
-    text("vhba", "vHBA", { required, hint: "For example: hba0" }),
-    text("lun", "LUN", { notation: integer, placeholder: "0", Picker: LunPicker }),
-    text("partition", "Partition", { notation: integer, placeholder: "Whole LUN" }),
-    text("options", "Options", { notation: keywords, hint: "For example: noatime, discard" }),
-    text("format", "Format", { placeholder: "Never", hint: "ext4 or xfs, for a blank LUN at its first use" }),
-    flag("read_only", "Read-only"),
-    flag("raw", "Raw", { hint: "The service opens the disk itself." }),
-  ]),
 ];
 
 export const template: Field[] = [

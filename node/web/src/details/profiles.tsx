@@ -1,7 +1,6 @@
 // The details of profiles, adapters and templates.
 
 import { type AdapterTraffic, Bottleneck, type Flow } from "@v1/adapter_traffic";
-import { OnServerLoss, ProfilePriority } from "@v1/application";
 import { type Profile, ProfileService } from "@v1/profile";
 import { type Template, TemplateMode, type VhbaTemplate, type VnicTemplate } from "@v1/template";
 import { type Vhba, VhbaService } from "@v1/vhba";
@@ -9,13 +8,13 @@ import { type Vnic, VnicService } from "@v1/vnic";
 import type { ComponentChildren, JSX } from "preact";
 import { call } from "../api/client";
 import { Action } from "../changes/Action";
+import { applicationFacts } from "../changes/application";
 import { KINDS } from "../changes/kinds";
 import { addVhba, addVnic } from "../changes/operations";
 import { History } from "../charts/History";
 import { AdapterList } from "../fabric/ProfileCard";
-import { seconds } from "../forms/notations";
-import { checkText, mountText, onFailureText } from "../model/application";
-import { labels, rate, short, size, time, words } from "../model/format";
+import { checkText } from "../model/application";
+import { rate, short, size, time, words } from "../model/format";
 import { adapterCondition, profileCondition, spareCondition } from "../model/health";
 import { type Adapter, all, get, isVnic, profileOf } from "../model/store";
 import { Badge, Callout, Facts, Home, Message, Problems, Ref, Refs, Section } from "../ui/parts";
@@ -27,27 +26,6 @@ type FactList = Record<string, ComponentChildren>;
 
 function ref(name?: string): ComponentChildren {
   return name && <Ref to={name} />;
-}
-
-function applicationFacts(settings: Profile | Template): FactList {
-  const { service, mounts, onServerLoss, spareLabels, vm, apart, spareOldServer, maintenance, quorumGrace } = settings;
-  return {
-    "Used by": vm && "a virtual machine",
-    Service: service,
-    Mounts: Object.entries(mounts)
-      .map(([name, mount]) => mountText(name, mount))
-      .join(", "),
-    "On failure": onFailureText(settings),
-    "Server loss": onServerLoss === OnServerLoss.SPARE ? "moves to a spare" : "stays",
-    "Quorum grace": quorumGrace && seconds.format(`${quorumGrace.seconds}s`),
-    Memory: settings.memoryBytes > 0 && size(settings.memoryBytes),
-    Priority: settings.priority > 0 && words(ProfilePriority[settings.priority]),
-    "Spare labels": labels(spareLabels),
-    "Apart group": apart,
-    "Starts after": settings.after.length > 0 && settings.after.map((name, index) => [index > 0 && ", ", ref(name)]),
-    "Old server": spareOldServer && "becomes a spare after an automatic move",
-    Maintenance: maintenance && "checks, restarts, remounts and automatic moves are suspended",
-  };
 }
 
 export function vlanText(vlan: Vnic["vlan"]): string {

@@ -71,5 +71,5 @@ function profileWithStatus(profile: Profile, source: Profile): Profile {
   if (profile.binding?.server !== source.binding?.server) return profile;
   for (const [id, vnic] of Object.entries(profile.vnics)) vnic.device = source.vnics[id]?.device;
   for (const [id, vhba] of Object.entries(profile.vhbas)) vhba.device = source.vhbas[id]?.device;
-  return { ...profile, application: source.application };
+  return { ...profile, application: source.application, status: source.status };
 }

@@ -2,11 +2,11 @@
 
 import { durationMs } from "@bufbuild/protobuf/wkt";
 import { ApplicationState, CheckState, type Mount, OnFailure, type ServiceCheck } from "@v1/application";
-import type { Profile } from "@v1/profile";
+import { BindingState, type Profile, ProfileState } from "@v1/profile";
 import { Reason } from "@v1/reason";
 import type { Template } from "@v1/template";
-import { count, duration, time, words } from "./format";
-import type { Condition } from "./health";
+import { count, duration, short, time, words } from "./format";
+import type { Condition, Tone } from "./health";
 
 export const DEFAULT_RESTARTS = 3;
 
@@ -28,18 +28,23 @@ export function checkText({ state, interval, lastPassTime }: ServiceCheck): stri
   return `${words(CheckState[state])}, ${lastPassTime ? `last passed ${time(lastPassTime)}` : "has not passed yet"}`;
 }
 
-/** The condition of a deployed profile, without regard to its adapters. */
-export function applicationCondition({ application, stopped, maintenance }: Profile): Condition {
-  if (!application) return maintenance ? ["idle", "in maintenance"] : ["good", "ready"];
-  const {
-    state,
-    recoveryProblem,
-    warnings: [warning],
-  } = application;
-  if (state === ApplicationState.FAILED && maintenance) return ["idle", "down, in maintenance"];
-  if (state === ApplicationState.FAILED) return ["bad", recoveryProblem ? "failed, no recovery" : "failed"];
-  if (state === ApplicationState.STOPPED && stopped) return ["idle", "stopped"];
-  if (state !== ApplicationState.RUNNING) return ["busy", words(ApplicationState[state])];
+const TONE_OF_STATE: Partial<Record<ProfileState, Tone>> = {
+  [ProfileState.DOWN]: "bad",
+  [ProfileState.FAILED]: "bad",
+  [ProfileState.STOPPED]: "idle",
+};
+
+/** The directors' verdict. The binding goes first, because events bring it before the next list brings the status. */
+export function verdictCondition({ binding, status, application, maintenance }: Profile): Condition {
+  if (!binding) return ["idle", "not deployed"];
+  if (binding.pending) return ["warn", binding.target ? "move pending" : "removal pending"];
+  if (binding.state === BindingState.RELEASING) {
+    return ["busy", binding.target ? `moving to ${short(binding.target)}` : "leaving"];
+  }
+  if (!status) return ["busy", "pending"];
+  if (maintenance && application?.state === ApplicationState.FAILED) return ["idle", "down, in maintenance"];
+  if (status.state !== ProfileState.READY) return [TONE_OF_STATE[status.state] ?? "busy", status.summary];
   if (maintenance) return ["idle", "in maintenance"];
-  return warning ? ["warn", `running, ${words(Reason[warning.reason])}`] : ["good", "running"];
+  const warning = application?.warnings[0];
+  return warning ? ["warn", `${status.summary}, ${words(Reason[warning.reason])}`] : ["good", status.summary];
 }

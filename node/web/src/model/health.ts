@@ -5,12 +5,12 @@ import { UplinkState } from "@v1/cluster";
 import { DeviceState, type Rail, type ServerPath, ServerState } from "@v1/common";
 import { AdminState, type Director, DirectorRole } from "@v1/director";
 import type { Lan } from "@v1/lan";
-import { BindingState, type Profile } from "@v1/profile";
+import { BindingState, type Profile, ProfileState } from "@v1/profile";
 import { Reason } from "@v1/reason";
 import type { San } from "@v1/san";
 import type { Server } from "@v1/server";
-import { applicationCondition } from "./application";
-import { last, short, words } from "./format";
+import { verdictCondition } from "./application";
+import { last, words } from "./format";
 import { pathCondition } from "./paths";
 import { excuse, offlineCondition } from "./planned";
 import { doubt, noQuorum, problemIndex } from "./problems";
@@ -147,22 +147,12 @@ export function cached<K extends object, V>(compute: (key: K) => V): (key: K) =>
   return (key) => (cache.has(key) ? cache : cache.set(key, compute(key))).get(key) as V;
 }
 
-const deployedCondition = cached((profile: Profile): Condition => {
-  const application = applicationCondition(profile);
-  if (application[0] === "bad") return application;
-  for (const tone of ["bad", "warn", "busy"] as const) {
-    const worst = adaptersOf(profile).find((it) => deviceCondition(it)[0] === tone);
-    if (worst) return [tone, `${last(worst.name)} ${deviceCondition(worst)[1]}`];
-  }
-  return application;
+const profileState = cached((profile: Profile): Condition => {
+  const own = verdictCondition(profile);
+  const works = profile.status?.state === ProfileState.READY && profile.binding?.state === BindingState.ACTIVE;
+  const atRisk = works && adaptersOf(profile).find((adapter) => deviceCondition(adapter)[0] === "warn");
+  return atRisk ? ["warn", `${last(atRisk.name)} ${deviceCondition(atRisk)[1]}`] : own;
 });
-
-function profileState(profile: Profile): Condition {
-  const { binding } = profile;
-  if (binding?.state !== BindingState.RELEASING) return absence(profile) ?? deployedCondition(profile);
-  if (binding.pending) return ["warn", binding.target ? "move pending" : "removal pending"];
-  return ["busy", binding.target ? `moving to ${short(binding.target)}` : "leaving"];
-}
 
 export function spareRole({ spare, sharedSpare, evacuated }: Server): string {
   if (sharedSpare) return evacuated ? "evacuated" : "shared spare";

@@ -1,26 +1,31 @@
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import { expect, test } from "@playwright/test";
 import { ApplicationState, CheckState, ServiceCheckSchema } from "@v1/application";
-import { ProfileSchema } from "@v1/profile";
+import { BindingSchema, BindingState, ProfileSchema, ProfileState, ProfileStatusSchema } from "@v1/profile";
 import { Reason } from "@v1/reason";
 import { ServerSchema } from "@v1/server";
-import { applicationCondition, checkText } from "../../src/model/application";
+import { checkText, verdictCondition } from "../../src/model/application";
 import { excuse, offlineCondition } from "../../src/model/planned";
 
-const { RUNNING, STOPPED, FAILED } = ApplicationState;
+const { READY, STOPPED, DOWN, FAILED, WAITING } = ProfileState;
 
-function condition(profile: MessageInitShape<typeof ProfileSchema>): string {
-  return applicationCondition(create(ProfileSchema, profile)).join(": ");
+function condition(state: ProfileState, summary: string, more?: MessageInitShape<typeof ProfileSchema>): string {
+  const profile = create(ProfileSchema, more);
+  profile.binding = create(BindingSchema, { state: BindingState.ACTIVE });
+  profile.status = create(ProfileStatusSchema, { state, summary });
+  return verdictCondition(profile).join(": ");
 }
 
 test("failures and warnings need attention, but a stop and maintenance do not", () => {
-  expect(condition({ stopped: true, application: { state: STOPPED } })).toBe("idle: stopped");
-  expect(condition({ maintenance: true, application: { state: RUNNING } })).toBe("idle: in maintenance");
-  expect(condition({ stopped: true, application: { state: FAILED } })).toBe("bad: failed");
-  expect(condition({ application: { state: FAILED, recoveryProblem: {} } })).toBe("bad: failed, no recovery");
-  expect(condition({ maintenance: true, application: { state: FAILED } })).toBe("idle: down, in maintenance");
+  expect(condition(STOPPED, "stopped")).toBe("idle: stopped");
+  expect(condition(WAITING, "starting")).toBe("busy: starting");
+  expect(condition(DOWN, "eth0 link down")).toBe("bad: eth0 link down");
+  expect(condition(READY, "running", { maintenance: true })).toBe("idle: in maintenance");
+  const application = { state: ApplicationState.FAILED };
+  expect(condition(FAILED, "failed", { application })).toBe("bad: failed");
+  expect(condition(FAILED, "failed", { application, maintenance: true })).toBe("idle: down, in maintenance");
   const warnings = [{ reason: Reason.NOT_APART }];
-  expect(condition({ application: { state: RUNNING, warnings } })).toBe("warn: running, not apart");
+  expect(condition(READY, "running", { application: { warnings } })).toBe("warn: running, not apart");
 });
 
 test("a server that is off is critical only with a profile that should run", () => {

@@ -283,7 +283,8 @@ pub fn applications() -> impl Strategy<Value = ClusterFile> {
             let vnic = Some([("eth0".parse().unwrap(), Vnic { mac, address, device_name, ..Default::default() })].into());
             // Later profiles, so that the order of the file is the wrong one.
             let later = (number + 1..count).take(profile.after.iter().flatten().count());
-            let after = Some(later.map(|number| format!("p{number}").parse().unwrap()).collect());
+            let after = later.map(|number| format!("p{number}").parse().unwrap()).collect();
+let after = Some(after).filter(|names: &std::collections::BTreeSet<Name>| !names.is_empty());
             let profile = Profile { template: "t".parse().ok(), vnic, mount: BTreeMap::new(), after, ..profile };
             file.profile.insert(format!("p{number}").parse().unwrap(), profile);
         }

@@ -58,7 +58,7 @@ fn location(profile: &v1::Profile) -> String {
     }
 }
 
-fn is_moving(profile: &v1::Profile) -> bool {
+pub fn is_moving(profile: &v1::Profile) -> bool {
     profile.last_move.as_ref().is_some_and(is_unfinished)
 }
 
@@ -180,12 +180,20 @@ mod tests {
             problem: matches!(state, MoveState::Returning | MoveState::Failed).then(problem),
             ..Default::default()
         });
+        let verdict = match state {
+            _ if target.is_some() => v1::ProfileState::Leaving,
+            Running => v1::ProfileState::Ready,
+            Stopped => v1::ProfileState::Stopped,
+            Failed => v1::ProfileState::Failed,
+            _ => v1::ProfileState::Waiting,
+        };
         v1::Profile {
             name: "profiles/web-1".into(),
             service: "web".into(),
             binding: Some(binding),
             application: Some(v1::ApplicationStatus { state: state.into(), steps, ..Default::default() }),
             last_move,
+            status: Some(v1::ProfileStatus { state: verdict.into(), ..Default::default() }),
             ..Default::default()
         }
     }
@@ -248,8 +256,9 @@ mod tests {
     fn the_goal_of_a_stopped_profile_is_the_stopped_state() {
         let at = |state, stopped| to_s2(Change::Settings, &v1::Profile { stopped, ..profile("s2", state, None) });
         assert_eq!(at(Stopped, true), Progress::There);
-        assert!(matches!(at(Running, true), Progress::Missing(_)));
-        assert!(matches!(at(Stopped, false), Progress::Missing(_)));
+        assert!(
+            matches!(at(Stopping, true), Progress::Missing(text) if text.contains("not reached the stopped state"))
+        );
         assert!(matches!(at(Failed, true), Progress::Failed(_)));
     }
 

@@ -10,9 +10,12 @@ pub fn progress(task: &v1::Task, of_profile: Progress) -> Progress {
     match (task.state(), of_profile) {
         (TaskState::Succeeded, _) => Progress::There,
         // A profile that waits for a device can still become ready, so the command waits until its own timeout.
+        (TaskState::Failed | TaskState::Cancelled, Progress::Unknown) => Progress::Failed(status(task)),
         (TaskState::Failed | TaskState::Cancelled, progress) => progress,
         (_, Progress::Missing(text) | Progress::Failed(text) | Progress::Overtaken(text)) => Progress::Missing(text),
-        (_, Progress::There) => Progress::Missing(format!("its task is unfinished: {}", status(task))),
+        (_, Progress::There | Progress::Unknown) => {
+            Progress::Missing(format!("its task is unfinished: {}", status(task)))
+        }
     }
 }
 

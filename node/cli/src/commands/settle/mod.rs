@@ -1,11 +1,11 @@
-//! Waits until a profile is ready: every adapter has a home and a device on the server, and the application is running
-//! (or stopped, if an operator has stopped it). The API responds earlier, as soon as the request is committed.
+//! Waits until the directors' verdict on a profile (`Profile.status`) is that it works, and words what it still lacks. The
+//! API responds earlier, as soon as the request is committed.
 
 mod application;
+mod arrival;
 mod deadline;
 mod deployment;
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use prost_types::Timestamp;
@@ -18,6 +18,7 @@ use crate::failure::Failure;
 use crate::session::{Session, list_all};
 use crate::text::{NOTHING, short};
 
+use arrival::{of_adapter, on_server};
 pub use deadline::Deadline;
 
 /// Polling interval. A move takes tens of milliseconds.
@@ -98,7 +99,12 @@ enum Progress {
     Overtaken(String),
     /// The application or its move has failed.
     Failed(String),
+    /// The director gives no verdict: it has not been restarted into this release yet.
+    Unknown,
 }
+
+const UNKNOWN: &str = "the change is committed, but the director is older than this program, and does not report whether \
+    profiles are ready; see `twinrail cluster upgrade`";
 
 /// What a command has changed.
 #[derive(Clone, Copy, Debug)]
@@ -110,7 +116,7 @@ pub enum Change<'a> {
     Release {
         earlier: Option<Timestamp>,
     },
-    /// The profile's mounts, service, recovery or spare settings, or whether its service runs.
+    /// The profile's mounts, service or other settings, or whether its service runs.
     Settings,
     Adapter(&'a str),
 }
@@ -127,9 +133,17 @@ impl Change<'_> {
     }
 
     fn progress(self, profile: &v1::Profile, goal: &Goal) -> Progress {
-        let setback =
-            if let Self::Release { earlier } = self { application::setback(profile, goal, earlier) } else { None };
-        setback.unwrap_or_else(|| progress(profile, goal))
+        match (self, goal, &profile.binding) {
+            (Self::Release { earlier }, ..) => {
+                application::setback(profile, goal, earlier).unwrap_or_else(|| progress(profile, goal))
+            }
+            (Self::Adapter(_), Goal::On(server), Some(binding))
+                if binding.server == *server && binding.state() == v1::BindingState::Active =>
+            {
+                of_adapter(profile, &short(server))
+            }
+            _ => progress(profile, goal),
+        }
     }
 }
 
@@ -147,7 +161,7 @@ pub(crate) async fn settle(
     goal: &Goal,
     outcome: Option<&v1::Outcome>,
 ) -> Result<v1::Profile, Failure> {
-    let result = settle_until(session, name, change, goal, &mut Deadline::new(session)).await;
+    let result = settle_until(session, name, change, goal, outcome, &mut Deadline::new(session)).await;
     let profile = result.map_err(|failure| super::task::mention_in(failure, outcome))?;
     super::adapter::shared_disks(&profile).for_each(|text| eprintln!("warning: {text}"));
     warn_of_risks(&profile, outcome);
@@ -196,6 +210,7 @@ pub(crate) async fn settle_until(
     name: &str,
     change: Change<'_>,
     goal: &Goal,
+    outcome: Option<&v1::Outcome>,
     deadline: &mut Deadline,
 ) -> Result<v1::Profile, Failure> {
     let (start, mut sure, mut reported) = (Instant::now(), matches!(goal, Goal::Nowhere), None);
@@ -214,6 +229,10 @@ pub(crate) async fn settle_until(
             deadline.extend_for_lease(session, now).await;
         }
         let mut progress = change.progress(&profile, goal);
+        let task = match outcome.filter(|outcome| progress == Progress::Unknown && !outcome.task.is_empty()) {
+            Some(outcome) if task.is_none() => Some(super::task::get(session, &outcome.task, false).await?),
+            _ => task,
+        };
         if let Some(task) = &task {
             progress = deployment::progress(task, progress);
             sure = true;
@@ -225,6 +244,7 @@ pub(crate) async fn settle_until(
                 sure = true;
                 sleep(NOTICED_WITHIN).await;
             }
+            Progress::Unknown => return Err(Failure::NotInForce(UNKNOWN.to_owned())),
             Progress::Overtaken(problem) => return Err(Failure::NotInForce(problem)),
             // The change may be the fix for this failure.
             Progress::Failed(_) if change.is_in_place() && now < start + MOMENT => sleep(LOOK_AGAIN).await,
@@ -292,13 +312,15 @@ pub(crate) async fn follow_all(
     }
     if !wait {
         // The change is committed, so a failed status query is not an error.
-        if let Ok(Ok(told)) = timeout(3 * MOMENT, who_waits(session, &mut Deadline::after(MOMENT), concerns)).await {
+        if let Ok(Ok(told)) =
+            timeout(3 * MOMENT, who_waits(session, &mut Deadline::after(MOMENT), wait, concerns)).await
+        {
             told.iter().for_each(|it| eprintln!("not ready yet: {it}"));
         }
         return Ok(());
     }
     let mut deadline = Deadline::new(session);
-    let told = who_waits(session, &mut deadline, concerns).await?;
+    let told = who_waits(session, &mut deadline, wait, concerns).await?;
     if told.is_empty() {
         return Ok(());
     }
@@ -309,6 +331,7 @@ pub(crate) async fn follow_all(
 async fn who_waits(
     session: &Session,
     deadline: &mut Deadline,
+    wait: bool,
     concerns: impl Fn(&v1::Profile) -> bool,
 ) -> Result<Vec<String>, Failure> {
     let waits = |it: &v1::Profile| {
@@ -316,6 +339,7 @@ async fn who_waits(
         ignore_pending(&mut profile);
         match goal(&profile).map(|goal| progress(&profile, &goal)) {
             Some(Progress::Missing(what) | Progress::Failed(what)) => Some(what),
+            Some(Progress::Unknown) if wait => Some(UNKNOWN.to_owned()),
             _ => None,
         }
     };
@@ -360,7 +384,7 @@ async fn say_what_waits(session: &Session, name: &str, change: Change<'_>) -> Re
     let end = Instant::now() + MOMENT;
     loop {
         let profile = look(session, name, change).await?;
-        match goal(&profile).map(|goal| progress(&profile, &goal)) {
+        match goal(&profile).map(|goal| change.progress(&profile, &goal)) {
             Some(Progress::Missing(_) | Progress::Failed(_)) if Instant::now() < end => sleep(LOOK_AGAIN).await,
             // The server may not have noticed the change yet.
             Some(Progress::There) if Instant::now() + MOMENT < end + NOTICED_WITHIN => sleep(LOOK_AGAIN).await,
@@ -383,26 +407,9 @@ fn progress(profile: &v1::Profile, goal: &Goal) -> Progress {
         (Some(it), Goal::On(server)) if releasing(it) && it.target == *server => {
             Progress::Missing(departure(profile, &short(&it.server)))
         }
-        (Some(it), Goal::On(server)) if !releasing(it) && it.server == *server => {
-            let server = short(server);
-            if application::may_be_booting(profile) {
-                return Progress::Missing(format!("server {server} is starting the profile's kernel, or is offline"));
-            }
-            let missing = devices(profile, &server).or_else(|| homes(profile));
-            let missing = missing.or_else(|| application::arrival(profile, &server)).map(Progress::Missing);
-            let failure = application::failure(profile, &server).or_else(|| changed_volume(profile));
-            failure.map(Progress::Failed).or(missing).unwrap_or(Progress::There)
-        }
+        (Some(it), Goal::On(server)) if !releasing(it) && it.server == *server => on_server(profile, &short(server)),
         _ => application::automatic_move(profile).unwrap_or_else(|| overtaken(profile)),
     }
-}
-
-/// Only an operator can accept another volume, so there is nothing to wait for.
-fn changed_volume(profile: &v1::Profile) -> Option<String> {
-    profile.vhbas.values().find_map(|vhba| {
-        let device = vhba.device.as_ref().filter(|device| device.reason() == v1::Reason::VolumeChanged)?;
-        Some(format!("{}: {}", short(&vhba.name), device.problem))
-    })
 }
 
 fn departure(profile: &v1::Profile, server: &str) -> String {
@@ -418,40 +425,6 @@ fn overtaken(profile: &v1::Profile) -> Progress {
         short(&profile.name),
         binding(profile)
     ))
-}
-
-/// Reports the first adapter without a home. Used when the director gives no more specific reason.
-fn homes(profile: &v1::Profile) -> Option<String> {
-    let vnics = profile.vnics.values().map(|it| (&it.name, &it.home));
-    let vhbas = profile.vhbas.values().map(|it| (&it.name, &it.home));
-    let homeless = |home: &Option<v1::Home>| home.as_ref().is_none_or(|home| home.director.is_empty());
-    let (name, _) = vnics.chain(vhbas).find(|(_, home)| homeless(home))?;
-    Some(format!("no director serves {} yet", short(name)))
-}
-
-/// Reports all devices that are not ready. Adapters without a device status are skipped.
-fn devices(profile: &v1::Profile, server: &str) -> Option<String> {
-    let vnics = profile.vnics.values().map(|it| (&it.name, &it.device));
-    let vhbas = profile.vhbas.values().map(|it| (&it.name, &it.device));
-    let told = vnics.chain(vhbas).filter_map(|(name, device)| Some((name, device.as_ref()?)));
-    let mut missing = Vec::new();
-    // Group the adapters by reason.
-    let mut waiting: BTreeMap<&str, Vec<String>> = BTreeMap::new();
-    for (name, v1::Device { problem, .. }, state) in told.map(|(name, device)| (short(name), device, device.state())) {
-        match state {
-            v1::DeviceState::Unspecified | v1::DeviceState::Up | v1::DeviceState::Down => {}
-            v1::DeviceState::Failed => missing.push(format!("server {server}'s agent cannot create {name}: {problem}")),
-            v1::DeviceState::Pending if problem.is_empty() => {
-                missing.push(format!("server {server}'s agent has not created {name}"));
-            }
-            v1::DeviceState::Pending => waiting.entry(problem).or_default().push(name),
-        }
-    }
-    missing.extend(waiting.into_iter().map(|(problem, names)| {
-        let verb = if names.len() == 1 { "is waiting" } else { "are waiting" };
-        format!("{} {verb}: {problem}", names.join(", "))
-    }));
-    (!missing.is_empty()).then(|| missing.join("\n  "))
 }
 
 #[cfg(test)]

@@ -1,5 +1,6 @@
 //! What a command reports while a profile is not ready.
 
+use super::arrival::devices;
 use super::*;
 
 fn device(state: v1::DeviceState, problem: &str) -> Option<v1::Device> {
@@ -18,7 +19,16 @@ fn profile(binding: Option<(&str, v1::BindingState, &str)>, home: &str) -> v1::P
         target: target.into(),
         ..Default::default()
     });
-    v1::Profile { name: "profiles/web-1".into(), vnics: [("eth0".into(), vnic)].into(), binding, ..Default::default() }
+    let (state, summary) =
+        if home.is_empty() { (v1::ProfileState::Down, "eth0 no home") } else { (v1::ProfileState::Ready, "ready") };
+    let status = Some(v1::ProfileStatus { state: state.into(), summary: summary.into(), cause: None });
+    v1::Profile {
+        name: "profiles/web-1".into(),
+        vnics: [("eth0".into(), vnic)].into(),
+        binding,
+        status,
+        ..Default::default()
+    }
 }
 
 #[test]
@@ -29,7 +39,7 @@ fn a_profile_is_there_when_it_is_bound_and_carried() {
     assert_eq!(at(Some(("servers/s2", Active, "")), "directors/d1", &to_s2), Progress::There);
     assert_eq!(at(None, "", &Goal::Nowhere), Progress::There);
     for (binding, goal, part) in [
-        (Some(("servers/s2", Active, "")), &to_s2, "no director serves web-1/eth0"),
+        (Some(("servers/s2", Active, "")), &to_s2, "eth0 no home"),
         (Some(("servers/s1", Releasing, "servers/s2")), &to_s2, "s1 has not released the profile"),
         (Some(("servers/s1", Releasing, "")), &Goal::Nowhere, "s1 has not released the profile"),
     ] {
@@ -40,10 +50,11 @@ fn a_profile_is_there_when_it_is_bound_and_carried() {
 
 #[test]
 fn a_profile_is_not_there_before_its_devices_are() {
-    use v1::DeviceState::{Failed, Pending, Up};
+    use v1::DeviceState::{Down, Failed, Pending, Up};
     let to_s2 = Goal::On("servers/s2".into());
-    let mut profile = profile(Some(("servers/s2", v1::BindingState::Active, "")), "directors/d1");
+    let mut profile = profile(Some(("servers/s2", v1::BindingState::Active, "")), "");
     for (state, problem, missing) in [
+        (Down, "its link is down", "web-1/eth0 passes no traffic: its link is down"),
         (Pending, "", "server s2's agent has not created web-1/eth0"),
         (
             Pending,
@@ -56,7 +67,9 @@ fn a_profile_is_not_there_before_its_devices_are() {
         assert_eq!(progress(&profile, &to_s2), Progress::Missing(missing.to_owned()));
     }
     profile.vnics.get_mut("eth0").unwrap().device = device(Up, "");
-    assert_eq!(progress(&profile, &to_s2), Progress::There);
+    assert_eq!(Change::Adapter("eth0").progress(&profile, &to_s2), Progress::There, "whatever its other adapters do");
+    profile.status = None;
+    assert_eq!(progress(&profile, &to_s2), Progress::Unknown);
 }
 
 #[test]

@@ -13,8 +13,12 @@ use twinrail_proto::grpc::convert::resource_name;
 use twinrail_proto::grpc::v1;
 use twinrail_raft_store::state::{Operation, TaskChange};
 
+use super::service::cluster::upgrade::survey_cluster;
+use crate::cluster::calls::cluster::Cluster;
 use crate::cluster::core::SharedCore;
-use crate::{CallError, Cluster, GuardError, Intent, LeaderRequest, new_request_id};
+use crate::control::inspection::GuardError;
+use crate::control::inspection::guard::call_checked;
+use crate::raft::calls::{CallError, Intent, LeaderRequest, new_request_id};
 use step::{Action, Observation};
 
 /// The interval at which an idle director looks for an upgrade.
@@ -45,7 +49,7 @@ struct Driver<'a> {
 
 impl<'a> Driver<'a> {
     fn of_current_step(cluster: &'a Cluster) -> Option<Self> {
-        if !cluster.core().leads() {
+        if !cluster.core().consensus.leads() {
             return None;
         }
         let state = cluster.local_state();
@@ -54,7 +58,8 @@ impl<'a> Driver<'a> {
     }
 
     fn is_current(&self) -> bool {
-        self.cluster.core().leads() && self.cluster.local_state().running_upgrade() == Some((self.task, &self.upgrade))
+        self.cluster.core().consensus.leads()
+            && self.cluster.local_state().running_upgrade() == Some((self.task, &self.upgrade))
     }
 
     async fn run(mut self) {
@@ -99,7 +104,7 @@ impl<'a> Driver<'a> {
     }
 
     fn observe(&self, director: &Name, process: Result<v1::RestartDirectorResponse, String>) -> Observation {
-        let survey = self.cluster.survey();
+        let survey = survey_cluster(self.cluster);
         let resource = resource_name(ResourceKind::Director, director);
         let is_drained = |status: &v1::DirectorStatus| status.admin_state() == v1::AdminState::Drained;
         let directors = &survey.cluster.directors;
@@ -132,7 +137,7 @@ impl<'a> Driver<'a> {
 
     async fn apply(&self, operation: Operation) -> Result<(), GuardError> {
         let deadline = Instant::now() + CALL_TIMEOUT;
-        self.cluster.call_checked(self.request(operation), self.upgrade.force, deadline).await.map(drop)
+        call_checked(self.cluster, self.request(operation), self.upgrade.force, deadline).await.map(drop)
     }
 
     fn request(&self, operation: Operation) -> LeaderRequest {

@@ -1,6 +1,6 @@
 //! The cluster as a whole.
 
-mod upgrade;
+pub mod upgrade;
 
 use std::sync::OnceLock;
 

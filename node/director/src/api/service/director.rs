@@ -11,6 +11,7 @@ use crate::api::call::{ChangeHead, Head, Reply};
 use crate::api::page::Page;
 use crate::api::resource::{Changed, addressed, checked};
 use crate::api::{Api, status};
+use crate::control::inspection::ports::director_ports;
 use crate::raft::calls::Intent;
 
 standard_service! {
@@ -70,7 +71,7 @@ standard_service! {
             let (head, v1::ListDirectorPortsRequest { name }) = Head::split(request);
             let (director, _) = addressed(ResourceKind::Director, &name, "")?;
             self.get::<Director>(&head, &name, true).await?;
-            self.cluster.director_ports(&director).await.map(Response::new).map_err(status::of_call)
+            director_ports(&self.cluster, &director).await.map(Response::new).map_err(status::of_call)
         }
 
         async fn transfer_leadership(

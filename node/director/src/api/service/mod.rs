@@ -2,7 +2,7 @@
 
 mod adapter;
 mod api_token;
-mod cluster;
+pub mod cluster;
 mod director;
 mod event;
 mod failover;

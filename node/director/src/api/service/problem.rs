@@ -49,7 +49,7 @@ impl v1::problem_service_server::ProblemService for Api {
             let id = name.strip_prefix("problems/").and_then(|id| Name::new(id).ok());
             problems.check(&Path::Root("name"), id.ok_or("expected a name such as problems/p-1a2b3c4d"))
         })?;
-        let problem = self.cluster.find_problem(id.as_str());
+        let problem = self.cluster.core().reports.find_problem(id.as_str());
         let problem = problem.ok_or_else(|| status::not_found("problem", id.as_str(), &name))?;
         // The problem's text may change between two attempts of the request.
         let head = head.change(request_id, validate_only).asking(digest(format!("{name} {withdraw}").as_bytes()));
@@ -82,7 +82,7 @@ impl Query {
     async fn run(&self) -> Result<v1::ProblemList, Status> {
         self.head.permit().map(|permit| self.api.cluster.permits(permit)).transpose().map_err(status::of_call)?;
         let state = self.api.read(&self.head, true).await?;
-        let mut list = self.api.cluster.problem_list(&state, self.with_cleared);
+        let mut list = self.api.cluster.core().reports.problem_list(&state, self.with_cleared);
         if let Some(profile) = &self.profile {
             // A mistyped name must not look healthy.
             state.profiles().get(profile).ok_or_else(|| not_found::<Profile>(profile))?;

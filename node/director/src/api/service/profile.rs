@@ -11,7 +11,7 @@ use twinrail_raft_store::state::{MoveStep, Operation, ProfileSpec, ServiceAction
 use crate::api::call::{ChangeHead, Head, Reply};
 use crate::api::input::read_profile;
 use crate::api::page::{Page, Pager};
-use crate::api::resource::{Changed, ReadableResource, addressed, checked, stamp};
+use crate::api::resource::{Changed, addressed, checked, stamp};
 use crate::api::{Api, logs, status};
 use crate::cluster::calls::leader::digest;
 use crate::control::inspection::Checked;
@@ -32,11 +32,7 @@ impl v1::profile_service_server::ProfileService for Api {
             Some(server) => profile.binding.as_ref().is_some_and(|binding| binding.server == *server),
         };
         let profiles = state.profiles().iter().filter(|(_, found)| wanted(&found.value));
-        let write = |(_, found): (&Name, &Versioned<Profile>)| {
-            let mut profile = found.value.write(stamp(found));
-            self.add_devices(&state, &mut profile);
-            profile
-        };
+        let write = |(_, found): (&Name, &Versioned<Profile>)| self.show_profile(&state, &found.value, stamp(found));
         let Page { items, next_page_token, total_size } = pager.cut(profiles, |(name, _)| (*name).clone(), write);
         let revision = state.revision().0;
         Ok(Response::new(v1::ListProfilesResponse { profiles: items, next_page_token, total_size, revision }))
@@ -50,7 +46,6 @@ impl v1::profile_service_server::ProfileService for Api {
     async fn get_profile(&self, request: Request<v1::GetProfileRequest>) -> Reply<v1::Profile> {
         let (head, v1::GetProfileRequest { name, stale_ok }) = Head::split(request);
         let mut profile = self.get::<Profile>(&head, &name, stale_ok).await?;
-        self.add_devices(&self.cluster.local_state(), &mut profile);
         self.explain(&mut profile).await;
         self.add_blockers(&head, &mut profile).await;
         Ok(Response::new(profile))
@@ -108,8 +103,7 @@ impl v1::profile_service_server::ProfileService for Api {
         let (head, v1::UpdateProfileRequest { profile, update_mask, request_id, validate_only, force }) =
             Head::split(request);
         let head = head.change(request_id, validate_only).forced(force);
-        let (mut profile, outcome) = self.update::<Profile>(&head, profile, update_mask.as_ref()).await?;
-        profile.iter_mut().for_each(|profile| self.add_devices(&self.cluster.local_state(), profile));
+        let (profile, outcome) = self.update::<Profile>(&head, profile, update_mask.as_ref()).await?;
         Ok(Response::new(v1::UpdateProfileResponse { profile, outcome: Some(outcome) }))
     }
 
@@ -123,8 +117,7 @@ impl v1::profile_service_server::ProfileService for Api {
     async fn rename_profile(&self, request: Request<v1::RenameProfileRequest>) -> Reply<v1::RenameProfileResponse> {
         let (head, v1::RenameProfileRequest { name, new_id, etag, request_id, validate_only }) = Head::split(request);
         let head = head.change(request_id, validate_only);
-        let (mut profile, outcome) = self.rename::<Profile>(&head, (&name, &new_id, &etag)).await?;
-        profile.iter_mut().for_each(|profile| self.add_devices(&self.cluster.local_state(), profile));
+        let (profile, outcome) = self.rename::<Profile>(&head, (&name, &new_id, &etag)).await?;
         Ok(Response::new(v1::RenameProfileResponse { profile, outcome: Some(outcome) }))
     }
 
@@ -294,8 +287,6 @@ impl Api {
         profile: Name,
         operation: Operation,
     ) -> Result<Changed<v1::Profile>, Status> {
-        let (mut profile, outcome) = self.change_resource::<Profile>(head, profile, Intent::Apply(operation)).await?;
-        profile.iter_mut().for_each(|profile| self.add_devices(&self.cluster.local_state(), profile));
-        Ok((profile, outcome))
+        self.change_resource::<Profile>(head, profile, Intent::Apply(operation)).await
     }
 }

@@ -10,14 +10,15 @@ use twinrail_proto::domain::{Goal, Name, ResourceKind, Revision, Task, TaskResul
 use twinrail_proto::grpc::convert::{Path, reference, resource_name, timestamp, write_move_problem};
 use twinrail_proto::grpc::v1::{self, Reason, TaskState};
 use twinrail_raft_store::state::{Operation, State, TaskChange};
+use twinrail_status::tasks::{Progress, actions, parse_task_name, summary, task_name};
 
 use crate::api::call::{Head, Reply};
 use crate::api::page::{Newest, Page, Pager};
 use crate::api::resource::checked;
 use crate::api::{Api, status};
-use crate::monitoring::monitor::tasks::adapters_at;
+use crate::control::inspection::moves::blockers_of;
+use crate::monitoring::monitor::tasks::{adapters_at, drain_obstacle, task_progress};
 use crate::raft::calls::Intent;
-use twinrail_status::tasks::{Progress, actions, parse_task_name, summary, task_name};
 
 /// The tasks of a page for which servers are asked what blocks them. GetTask always asks.
 const MAX_EXPLAINED: usize = 16;
@@ -70,7 +71,7 @@ impl Api {
     }
 
     async fn add_progress(&self, head: &Head, tasks: &mut [v1::Task]) {
-        let progress = &self.cluster.task_progress(|_| Duration::ZERO).await;
+        let progress = &task_progress(&self.cluster, |_| Duration::ZERO).await;
         let deadline = head.deadline().min(Instant::now() + EXPLAIN_WITHIN);
         let mut updates = Vec::new();
         for (index, task) in tasks.iter_mut().filter(|task| task.end_time.is_none()).enumerate() {
@@ -78,7 +79,7 @@ impl Api {
             let Some(Progress::Unfinished(text, cause)) = progress.get(&id) else { continue };
             updates.push(async move {
                 task.progress.clone_from(text);
-                task.problem = self.cluster.quorum_problem().or(cause.clone().map(Into::into));
+                task.problem = self.cluster.core().reports.quorum_problem().or(cause.clone().map(Into::into));
                 if task.problem.is_none() && index < MAX_EXPLAINED {
                     task.problem = self.obstacle(id, deadline).await;
                 }
@@ -94,10 +95,10 @@ impl Api {
     async fn obstacle(&self, id: Revision, deadline: Instant) -> Option<v1::Problem> {
         let goal = self.cluster.local_state().tasks().get(&id)?.goal.clone();
         if let Goal::Drain { director } = &goal {
-            return self.cluster.drain_obstacle(director).map(Into::into);
+            return drain_obstacle(&self.cluster, director).map(Into::into);
         }
         let profile = blocked_profile(&self.cluster.local_state(), id, &goal)?;
-        let blockers = self.cluster.blockers_of(&profile, deadline).await;
+        let blockers = blockers_of(&self.cluster, &profile, deadline).await;
         let texts: Vec<&str> = blockers.iter().map(|blocker| blocker.text.as_str()).collect();
         Some(problem(blockers.first()?.reason(), texts.join("; ")))
     }

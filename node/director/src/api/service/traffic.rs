@@ -10,7 +10,8 @@ use crate::api::Api;
 use crate::api::call::{Head, Reply};
 use crate::api::resource::checked;
 use crate::api::status::not_found;
-use crate::serving::traffic::history::Subject as HistorySubject;
+use crate::serving::traffic::gather::cluster_traffic;
+use crate::serving::traffic::history::{Subject as HistorySubject, cluster_history};
 
 /// Three lists of this length fit on a screen.
 const DEFAULT_LIMIT: u32 = 10;
@@ -23,14 +24,14 @@ impl v1::traffic_service_server::TrafficService for Api {
         let (head, v1::GetTrafficRequest { limit }) = Head::split(request);
         let limit = if limit == 0 { DEFAULT_LIMIT } else { limit.min(MAX_LIMIT) };
         let directors: Vec<_> = self.read(&head, true).await?.directors().keys().cloned().collect();
-        Ok(Response::new(self.cluster.traffic(&directors, limit).await))
+        Ok(Response::new(cluster_traffic(&self.cluster, &directors, limit).await))
     }
 
     async fn get_history(&self, request: Request<v1::GetHistoryRequest>) -> Reply<v1::History> {
         let (head, v1::GetHistoryRequest { resource, director, span }) = Head::split(request);
         let span = checked(|problems| problems.check(&Path::Root("span"), v1::HistorySpan::try_from(span)))?;
         let subject = find_subject(&*self.read(&head, true).await?, &resource, &director)?;
-        Ok(Response::new(self.cluster.history(subject, span.into()).await?))
+        Ok(Response::new(cluster_history(&self.cluster, subject, span.into()).await?))
     }
 }
 

@@ -42,8 +42,8 @@ pub(crate) async fn found_with_all(core: &SharedCore) -> Result<(), RaftSetupErr
     // A vote request initialises Raft even if this director is not a member.
     let mut used_since = None;
     let (mut other_ca, mut probed) = (None, started);
-    while !core.founded() {
-        if core.raft.is_initialized().await.unwrap_or(true)
+    while !core.consensus.founded() {
+        if core.consensus.raft.is_initialized().await.unwrap_or(true)
             && used_since.get_or_insert_with(Instant::now).elapsed() < FOUNDED_WITHIN
         {
             tokio::time::sleep(LOOK_EVERY).await;
@@ -60,7 +60,7 @@ pub(crate) async fn found_with_all(core: &SharedCore) -> Result<(), RaftSetupErr
                 if started.elapsed() < SERVERS_CALL_WITHIN {
                     tokio::time::sleep_until(started + SERVERS_CALL_WITHIN).await;
                 } else {
-                    raft::found(&core.raft, &core.config).await?;
+                    raft::found(&core.consensus.raft, &core.config).await?;
                     tracing::info!(
                         "cluster bootstrapped; now set `join = true` on every director to prevent a second bootstrap"
                     );
@@ -112,7 +112,7 @@ async fn obstacle(core: &SharedCore, other_ca: Option<&Name>) -> Option<String> 
             answer.address
         ));
     }
-    let server = core.remembering.any(clock::now())?;
+    let server = core.reports.remembering.any(clock::now())?;
     Some(format!(
         "server {server} remembers a cluster that no director has. Check that `data_dir` is correct and its disk is \
          mounted. If that cluster is permanently lost, delete epochs.json in each server's `state_dir` and restart \

@@ -22,6 +22,7 @@ use twinrail_raft_store::state::{Operation, Rejection, RejectionKind, Vocabulary
 use super::calls::cluster::Cluster;
 use super::core::SharedCore;
 use crate::raft::calls::{CallError, NotLeader};
+use crate::raft::stores::ask_for_store;
 
 const LOOK_EVERY: Duration = Duration::from_millis(100);
 /// Longer than a normal bootstrap takes.
@@ -72,7 +73,7 @@ async fn probe(core: &SharedCore) -> Infallible {
     }
     for rail in Rail::ALL.into_iter().cycle() {
         tokio::time::sleep(PROBE_EVERY).await;
-        if core.founded() {
+        if core.consensus.founded() {
             break;
         }
         for name in core.members.all().keys().filter(|name| **name != core.own) {
@@ -98,7 +99,7 @@ async fn settle(core: &SharedCore) -> BootstrapError {
             return BootstrapError::OtherName { ours: core.own.clone(), theirs };
         }
         match (cluster, claimed) {
-            (None, _) if core.leads() && !core.config.join => {
+            (None, _) if core.consensus.leads() && !core.config.join => {
                 if found(core).await.is_err() {
                     tracing::info!("lost leadership during the bootstrap");
                 }
@@ -106,7 +107,7 @@ async fn settle(core: &SharedCore) -> BootstrapError {
             (Some(theirs), _) if theirs != core.config.cluster => {
                 return BootstrapError::OtherCluster { ours: core.config.cluster.clone(), theirs };
             }
-            (Some(_), Some(store)) if store.as_deref() == Some(&core.store_id) => {}
+            (Some(_), Some(store)) if store.as_deref() == Some(&core.consensus.store_id) => {}
             (Some(_), Some(_)) => {
                 if let Err(CallError::Rejected(rejection)) = claim(core).await {
                     return BootstrapError::Claimed(rejection);
@@ -124,7 +125,7 @@ async fn found(core: &SharedCore) -> Result<(), NotLeader> {
     let founders = core.config.directors.iter().map(|it| Operation::CreateDirector(it.record()));
     // The cluster name is committed last, so its presence implies that all directors are recorded.
     for operation in founders.chain(initial_level(core).await).chain([Operation::Found { cluster }]) {
-        match core.propose(core.own_command(operation)).await? {
+        match core.consensus.propose(core.consensus.own_command(operation)).await? {
             Ok(_) => {}
             Err(CallError::Rejected(error)) if error.kind() == RejectionKind::AlreadyExists => {
                 tracing::debug!(%error, "already recorded");
@@ -138,17 +139,17 @@ async fn found(core: &SharedCore) -> Result<(), NotLeader> {
 /// A new cluster has nothing to roll back to, unless one of its directors is older.
 async fn initial_level(core: &SharedCore) -> Option<Operation> {
     for _ in 0..VERSION_QUERIES {
-        let Some(unconfirmed) = core.director_without(Vocabulary::NEWEST) else {
+        let Some(unconfirmed) = core.consensus.director_without(Vocabulary::NEWEST) else {
             let quorum_grace = Some(core.config.initial_quorum_grace);
             return Some(Operation::Finalize { level: Vocabulary::NEWEST.0, luns: Vec::new(), quorum_grace });
         };
-        core.ask_for_store(&unconfirmed, core.members.id_of(&unconfirmed)?).await;
+        ask_for_store(&core.consensus, &unconfirmed, core.members.id_of(&unconfirmed)?).await;
     }
     None
 }
 
 async fn claim(core: &SharedCore) -> Result<(), CallError> {
-    let operation = Operation::ClaimDirector { id: DirectorId(core.own_id), store_id: core.store_id.clone() };
+    let operation = Operation::ClaimDirector { id: DirectorId(core.own_id), store_id: core.consensus.store_id.clone() };
     let (actor, deadline) = (format!("director {}", core.own), Instant::now() + CLAIM_TIMEOUT);
     Cluster::new(core.clone()).apply(operation, actor, deadline).await.map(drop)
 }

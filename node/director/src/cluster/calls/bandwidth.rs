@@ -9,7 +9,7 @@ use twinrail_control::planned_change;
 use twinrail_failover::placement;
 use twinrail_proto::domain::{AdminState, Director, FailoverCause, Name};
 use twinrail_proto::grpc::v1::{Disruption, Reason};
-use twinrail_raft_store::state::{Link, Operation, Rejection, State};
+use twinrail_raft_store::state::{Operation, Rejection};
 
 use super::cluster::Cluster;
 use crate::cluster::core::{Core, SharedCore};
@@ -21,7 +21,7 @@ pub(crate) async fn record_link_speeds(core: SharedCore) {
     loop {
         tokio::time::sleep(RECORD_EVERY).await;
         if let Some(update) = core.speed_update(None) {
-            core.propose_when_all_can_read(update).await;
+            core.consensus.propose_when_all_can_read(update).await;
         }
     }
 }
@@ -29,7 +29,7 @@ pub(crate) async fn record_link_speeds(core: SharedCore) {
 impl Core {
     /// The speeds that the leader must record, periodically or before it admits the `next` operation.
     pub fn speed_update(&self, next: Option<&Operation>) -> Option<Operation> {
-        let state = self.leads().then(|| self.state.read())?;
+        let state = self.consensus.leads().then(|| self.state.read())?;
         let adds_guarantee = match next {
             Some(Operation::CreateQosPolicy(policy)) => policy.min_mbps > 0,
             Some(Operation::UpdateQosPolicy { policy, .. } | Operation::UpdateQosRates { policy, .. }) => {
@@ -40,17 +40,7 @@ impl Core {
             Some(Operation::BindProfile { .. } | Operation::ReleaseProfile { .. }) | None => false,
             Some(_) => return None,
         };
-        (adds_guarantee || state.has_guarantees()).then(|| state.speed_update(|it| self.detected_speed(it)))?
-    }
-
-    fn detected_speed(&self, link: &Link) -> Option<u32> {
-        match link {
-            Link::ServerRail(server) => self.agents.rail_mbps(server),
-            Link::DirectorRail(director) => self.network_of(director).rail_mbps,
-            Link::Port { director, device } => {
-                self.network_of(director).ports.values().find(|it| it.device == *device)?.mbps
-            }
-        }
+        (adds_guarantee || state.has_guarantees()).then(|| state.speed_update(|it| self.reports.detected_speed(it)))?
     }
 
     /// Previews the moves of a drain as if the operator had requested each of them.
@@ -60,17 +50,12 @@ impl Core {
             let moves = placement::drain(view, director).moves;
             Some(planned_change(state, moves, FailoverCause::Operator, &self.own, 0, None))
         })?;
-        let command = self.own_command(operation);
+        let command = self.consensus.own_command(operation);
         self.state.read().preview(&command).err()
     }
 }
 
 impl Cluster {
-    /// The configured speed, or else the newest detected one.
-    pub fn link_speed(&self, state: &State, link: &Link) -> Option<u32> {
-        state.configured_speed(link).or_else(|| self.core().detected_speed(link)).or_else(|| state.link_speed(link))
-    }
-
     /// The disruption if the intent drains a director whose guarantees do not fit on the others.
     pub(crate) async fn check_drain(
         &self,

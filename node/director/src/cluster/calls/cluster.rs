@@ -13,17 +13,17 @@ use tracing::Instrument;
 use twinrail_common::clock;
 use twinrail_common::status::reason::problem;
 use twinrail_failover::lease::grantor_wait;
-use twinrail_proto::domain::{AdapterId, Name, Revision};
+use twinrail_proto::domain::{Name, Revision};
 use twinrail_proto::grpc::v1::{Problem, Reason};
 use twinrail_raft_store::raft::TypeConfig;
 use twinrail_raft_store::state::{Operation, State};
 
 use super::feed::{Changes, watch};
-use super::planning::unreadable;
 use crate::cluster::core::{Core, Handles};
 use crate::cluster::status::ClusterStatus;
-use crate::raft::calls::{Answer, AskError, CallError, Intent, LeaderRequest, NotLeader, WatchError, new_request_id};
-use crate::reports::agents::VhbaReport;
+use crate::raft::calls::{
+    Answer, AskError, CallError, Intent, LeaderRequest, NotLeader, WatchError, new_request_id, unreadable,
+};
 
 /// How long a call waits before it looks again for a leader when nothing says that there is one.
 const LOOK_AGAIN: Duration = Duration::from_millis(25);
@@ -88,14 +88,14 @@ impl Cluster {
         let removes_director = matches!(request.intent, Intent::Apply(Operation::DeleteDirector { .. }));
         let limit = if removes_director { ATTEMPT + self.lease_wait() } else { ATTEMPT };
         let timeout = deadline.saturating_duration_since(Instant::now()).min(limit);
-        match self.core.leader().ok_or(AskError::NotLeader)? {
+        match self.core.consensus.leader().ok_or(AskError::NotLeader)? {
             leader if leader == self.core.own && removes_director => self.lead_detached(request, timeout).await,
             leader if leader == self.core.own => {
                 let answer =
                     tokio::time::timeout(timeout, self.core.lead(request)).await.map_err(|_| AskError::Lost)?;
                 answer.map_err(|NotLeader| AskError::NotLeader)
             }
-            leader if self.core.cannot_read(&leader, &request.intent) => Ok(Err(unreadable(&leader))),
+            leader if self.core.consensus.cannot_read(&leader, &request.intent) => Ok(Err(unreadable(&leader))),
             leader => self.core.ask_leader(&leader, request, timeout).await,
         }
     }
@@ -130,16 +130,11 @@ impl Cluster {
         self.core.state.read()
     }
 
-    /// Returns when this director has applied the revision.
-    pub(crate) async fn applied(&self, revision: Revision) {
-        self.core.applied(revision).await;
-    }
-
     /// Waits until this director has applied a revision. False if it takes longer, or there is no quorum.
     pub async fn follows_up_to(&self, revision: Revision, within: Duration) -> bool {
         !self.is_cut_off()
-            && self.core.reaches_majority()
-            && tokio::time::timeout(within, self.core.applied(revision)).await.is_ok()
+            && self.core.consensus.reaches_majority()
+            && tokio::time::timeout(within, self.core.consensus.applied(revision)).await.is_ok()
     }
 
     async fn catch_up(&self, deadline: Instant) -> Result<(), CallError> {
@@ -147,16 +142,16 @@ impl Cluster {
         let mut leaders = Leaders::of(&self.core);
         loop {
             let timeout = deadline.saturating_duration_since(Instant::now()).min(ATTEMPT);
-            let index = match self.core.leader() {
+            let index = match self.core.consensus.leader() {
                 None => None,
                 Some(leader) if leader == self.core.own => {
-                    tokio::time::timeout(timeout, self.core.read_index()).await.ok().and_then(Result::ok)
+                    tokio::time::timeout(timeout, self.core.consensus.read_index()).await.ok().and_then(Result::ok)
                 }
                 Some(leader) => self.core.ask_read_index(&leader, timeout).await.transpose()?,
             };
             if let Some(index) = index
-                && tokio::time::timeout_at(deadline, self.core.applied(index)).await.is_ok()
-                && self.core.founded()
+                && tokio::time::timeout_at(deadline, self.core.consensus.applied(index)).await.is_ok()
+                && self.core.consensus.founded()
             {
                 return Ok(());
             }
@@ -174,11 +169,7 @@ impl Cluster {
 
     /// Whether this director hears of no leader, and so of no changes.
     pub fn is_cut_off(&self) -> bool {
-        !self.core.peers.settled.is_led(clock::now())
-    }
-
-    pub fn director_version(&self, id: u64) -> String {
-        self.core().version_of(id)
+        !self.core.consensus.peers.settled.is_led(clock::now())
     }
 
     /// This director.
@@ -190,16 +181,6 @@ impl Cluster {
         &self.core
     }
 
-    /// A vHBA as the agent of this server has it.
-    pub fn vhba(&self, server: &Name, adapter: AdapterId) -> Option<VhbaReport> {
-        self.core.agents.vhba(server, adapter)
-    }
-
-    /// What carries a vNIC, as the agent of this server has it.
-    pub fn carrier(&self, server: &Name, adapter: AdapterId) -> Option<twinrail_proto::grpc::v1::Carrier> {
-        self.core.agents.carrier(server, adapter)
-    }
-
     /// What is wrong with this director's machine.
     pub fn own_problems(&self) -> Vec<Problem> {
         let Handles { config, own, .. } = &**self.core;
@@ -209,14 +190,9 @@ impl Cluster {
                  and update [[directors]] on all machines"
             )
         });
-        let rails = self.core.network_problems(own, &Default::default());
+        let rails = self.core.reports.network_problems(own, &Default::default());
         let timing = self.core.overruled_timing().map(|it| problem(Reason::TimingOverridden, it));
         rails.into_iter().chain(timing).chain(name.map(|it| problem(Reason::OldNameInConfiguration, it))).collect()
-    }
-
-    /// What the LAN port of its home means for a vNIC with this MTU.
-    pub fn port_problems(&self, home: &Name, lan: &str, mtu: u32) -> Vec<Problem> {
-        self.core.port_problems(home, lan, mtu)
     }
 
     pub fn status(&self) -> ClusterStatus {
@@ -230,7 +206,7 @@ struct Leaders(WatchReceiverOf<TypeConfig, RaftServerMetrics<TypeConfig>>);
 
 impl Leaders {
     fn of(core: &Core) -> Self {
-        Self(core.raft.server_metrics())
+        Self(core.consensus.raft.server_metrics())
     }
 
     /// Waits for news, and not for long: what is not of Raft may have changed, too. Of a Raft that has stopped there is no news.

@@ -11,7 +11,7 @@ use twinrail_datapath::{Machine, PathState};
 use twinrail_failover::Moment;
 use twinrail_failover::spares::{Loss, Verdict};
 use twinrail_proto::domain::{
-    AdapterId, Name, PhaseTime, Rail, ResourceKey, ResourceKind, Revision, UnixMillis, UplinkState,
+    AdapterId, Name, PhaseTime, ResourceKey, ResourceKind, Revision, UnixMillis, UplinkState,
 };
 use twinrail_proto::grpc::internal::v1::{
     self as wire, AdapterPhases, AdapterTime, CutOffServer, DirectorUplinks, LostServer, MoveReport, PathReport,
@@ -20,6 +20,7 @@ use twinrail_proto::grpc::internal::v1::{
 use twinrail_raft_store::state::Operation;
 
 use crate::machine::vhba;
+use crate::reports::agents::server_paths;
 
 pub fn paths(table: &PathTable) -> Vec<Path> {
     let peer = |machine: &Machine| match machine.clone() {
@@ -43,11 +44,6 @@ pub fn admitted(vhbas: BTreeMap<AdapterId, vhba::Admitted>) -> BTreeMap<AdapterI
         Admitted { epoch: admission.epoch, since, phases }
     };
     vhbas.into_iter().map(|(adapter, it)| (adapter, admitted(it))).collect()
-}
-
-pub fn server_paths(report: &PathReport) -> Vec<ServerPath> {
-    let paths = report.paths.iter();
-    paths.filter_map(|it| Some((Name::new(&it.director).ok()?, *Rail::ALL.get(it.rail as usize)?, it.up))).collect()
 }
 
 pub fn write_request(renewal: &Renewal, director_id: u64, newest: Option<StoredChange>) -> RenewLeaseRequest {

@@ -5,34 +5,32 @@ use std::time::Duration;
 
 use futures::StreamExt;
 use futures::stream::BoxStream;
-use openraft::errors::{ClientWriteError, ForwardReason, RaftError};
-use openraft::{LinearizerOption, ReadPolicy};
 use tonic::{Request, Response, Status, Streaming};
-use twinrail_control::Event;
-use twinrail_proto::domain::{Name, ResourceKind, Revision};
+use twinrail_proto::domain::{Name, Revision};
 use twinrail_proto::grpc::internal::v1::leader_service_client::LeaderServiceClient;
 use twinrail_proto::grpc::internal::v1::leader_service_server::LeaderService;
 use twinrail_proto::grpc::internal::v1::{
     CallAnswer, CallRequest, ReadIndexRequest, ReadIndexResponse, RenewLeaseRequest, RenewLeaseResponse,
 };
-use twinrail_raft_store::proposal::Proposal;
-use twinrail_raft_store::raft::TypeConfig;
-use twinrail_raft_store::state::{Applied, Change, Command, Operation, Rejection, Vocabulary};
+use twinrail_raft_store::state::{Command, Operation, Vocabulary};
 
 use super::forward;
 use crate::cluster::core::{Core, SharedCore};
 use crate::cluster::upgrade::raise_old_level;
+use crate::raft;
 use crate::raft::calls::{Answer, CallError, Intent, LeaderRequest, NotLeader};
-use crate::raft::{self, encode};
+use crate::raft::encode;
+use crate::raft::leadership::transfer_leadership;
+use crate::raft::membership::revoke;
 
 impl Core {
     /// Answers a call as the leader. Rare branches are boxed, because every call allocates and moves this future.
     pub(crate) async fn lead(&self, request: &LeaderRequest) -> Result<Answer, NotLeader> {
-        if !self.founded() {
+        if !self.consensus.founded() {
             return Err(NotLeader);
         }
         if request.validate_only {
-            self.read_index().await?;
+            self.consensus.read_index().await?;
         }
         if self.state.read().level() < Vocabulary::OLDEST
             && let Err(error) = Box::pin(raise_old_level(self)).await?
@@ -47,13 +45,13 @@ impl Core {
         if let Intent::TransferLeadership { to, done: None } = &request.intent
             && !self.was_answered(request)
         {
-            return Box::pin(self.transfer_leadership(to.as_ref(), request.validate_only)).await;
+            return Box::pin(transfer_leadership(&self.consensus, to.as_ref(), request.validate_only)).await;
         }
         if let Intent::Apply(next) = &request.intent
             && !request.validate_only
             && let Some(update) = self.speed_update(Some(next))
         {
-            Box::pin(self.propose_when_all_can_read(update)).await;
+            Box::pin(self.consensus.propose_when_all_can_read(update)).await;
         }
         let operation = match self.operation(request) {
             Ok(operation) => operation,
@@ -61,10 +59,10 @@ impl Core {
         };
         let command = Command {
             request_id: Some(request.request_id.clone()),
-            at: self.cluster_time(),
+            at: self.consensus.cluster_time(),
             actor: request.actor.clone(),
             intent: request.asked.unwrap_or_else(|| digest_of_intent(&request.intent.asked())),
-            rules: self.rules(),
+            rules: self.consensus.rules(),
             operation,
         };
         if request.validate_only {
@@ -76,8 +74,8 @@ impl Core {
         {
             return Ok(Err(CallError::Rejected(rejection)));
         }
-        match self.revoke(&command).await? {
-            Ok(_revoked) => self.propose(command).await,
+        match revoke(&self.consensus, &command).await? {
+            Ok(_revoked) => self.consensus.propose(command).await,
             Err(error) => Ok(Err(error)),
         }
     }
@@ -92,60 +90,6 @@ impl Core {
     /// Whether it was answered before, so that it is not to be done again.
     fn was_answered(&self, request: &LeaderRequest) -> bool {
         !request.validate_only && self.state.read().answered(&request.request_id).is_some()
-    }
-
-    /// A command that this director makes by itself.
-    pub fn own_command(&self, operation: Operation) -> Command {
-        let (at, actor) = (self.cluster_time(), format!("director {}", self.own));
-        Command { request_id: None, at, actor, intent: 0, rules: self.rules(), operation }
-    }
-
-    /// Commits a command. The answer may be a rejection, which is a deterministic answer and no failure.
-    pub(crate) async fn propose(&self, command: Command) -> Result<Answer, NotLeader> {
-        let proposal = match Proposal::new(command) {
-            Ok(proposal) => proposal,
-            Err(error) => return Ok(Err(CallError::Storage(format!("cannot encode the command: {error}")))),
-        };
-        let mut written = self.raft.client_write(proposal.clone()).await;
-        if waits_for_majority(&written) && self.read_index().await.is_ok() {
-            written = self.raft.client_write(proposal).await;
-        }
-        match written {
-            Ok(written) => {
-                self.note_commit(&written.data).await;
-                Ok(written.data.map_err(CallError::Rejected))
-            }
-            Err(RaftError::APIError(ClientWriteError::ForwardToLeader(_))) => Err(NotLeader),
-            // With its disk gone this director ends in a moment, and the others may have what it wrote.
-            Err(RaftError::APIError(ClientWriteError::LogEntryDiscarded(_)) | RaftError::Fatal(_)) => {
-                Ok(Err(CallError::Deposed))
-            }
-            Err(RaftError::APIError(error)) => Ok(Err(CallError::Storage(error.to_string()))),
-        }
-    }
-
-    /// A failover that this director decided is committed: the one time of a receipt that its own command cannot hold.
-    async fn note_commit(&self, outcome: &Result<Applied, Rejection>) {
-        let Some(applied) = outcome.as_ref().ok().filter(|it| !it.replayed) else { return };
-        let receipts = applied.events.iter().filter(|it| it.key.kind == ResourceKind::Failover);
-        for receipt in receipts.filter(|it| it.change == Change::Created) {
-            self.control.send(Event::Committed(receipt.key.name.clone())).await;
-        }
-    }
-
-    /// Confirms with a quorum that this director leads, and says up to where a linearizable read must have applied.
-    pub(crate) async fn read_index(&self) -> Result<Revision, NotLeader> {
-        self.read_index_by(ReadPolicy::ReadIndex.into()).await
-    }
-
-    /// The same, from the next heartbeat: no majority is asked for it.
-    pub(crate) async fn next_read_index(&self) -> Result<Revision, NotLeader> {
-        self.read_index_by(LinearizerOption::new(Some(Duration::ZERO), false)).await
-    }
-
-    async fn read_index_by(&self, option: LinearizerOption) -> Result<Revision, NotLeader> {
-        let linearizer = self.raft.get_read_linearizer(option).await.map_err(|_| NotLeader)?;
-        Ok(Revision(linearizer.read_log_id().index()))
     }
 
     /// Returns `Parted` if the applied state has diverged from the leader's history.
@@ -175,11 +119,6 @@ impl Core {
     }
 }
 
-/// A leader may write from when a majority has answered it; one that was elected just now is asked to write before that.
-fn waits_for_majority<T>(written: &Result<T, RaftError<TypeConfig, ClientWriteError<TypeConfig>>>) -> bool {
-    matches!(written, Err(RaftError::APIError(ClientWriteError::ForwardToLeader(it))) if it.reason == ForwardReason::LeaseExpired)
-}
-
 pub(crate) fn digest_of_intent(intent: &Intent) -> u64 {
     digest(&encode("an intent", intent).map(|payload| payload.data).unwrap_or_default())
 }
@@ -207,7 +146,7 @@ impl LeaderService for LeaderEndpoint {
     }
 
     async fn read_index(&self, request: Request<ReadIndexRequest>) -> Result<Response<ReadIndexResponse>, Status> {
-        let Revision(revision) = self.core.read_index().await.map_err(not_leader)?;
+        let Revision(revision) = self.core.consensus.read_index().await.map_err(not_leader)?;
         let (newest, parted) = {
             let state = &self.core.state;
             (raft::newest_change(state), raft::lacks(state, request.get_ref().newest))

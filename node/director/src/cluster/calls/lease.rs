@@ -1,6 +1,6 @@
 //! The calls for leases between directors. The control core decides when to request one and whether to grant it.
 
-use twinrail_control::{Event, Lease, Refusal, Renewal};
+use twinrail_control::{Event, Refusal, Renewal};
 use twinrail_proto::grpc::internal::v1::{RenewLeaseRequest, RenewLeaseResponse};
 
 use super::convert;
@@ -26,14 +26,15 @@ impl Core {
     /// The leader's side. A quorum confirms first that this director still leads.
     pub(crate) async fn grant_lease(&self, wire: RenewLeaseRequest) -> Result<RenewLeaseResponse, NotLeader> {
         let ticket = self.control.ticket();
-        let commit = if wire.may_wait { self.next_read_index().await? } else { self.read_index().await? };
+        let commit =
+            if wire.may_wait { self.consensus.next_read_index().await? } else { self.consensus.read_index().await? };
         let director = self.members.name_of(wire.director_id).ok_or(NotLeader)?;
         if lacks(&self.state, wire.newest) {
             return Err(NotLeader);
         }
         let request = convert::read_request(director.clone(), &wire);
         if director != self.own {
-            self.claims.hear(&request.cut_off);
+            self.reports.claims.hear(&request.cut_off);
         }
         let answer = self.control.request_lease(Event::LeaseRequested { ticket, request, commit }).await;
         if answer == Err(Refusal::Release) {
@@ -41,16 +42,10 @@ impl Core {
         }
         let grant = answer.map_err(|_| NotLeader)?;
         for operation in wire.reports.into_iter().filter_map(|it| convert::complete_receipt(&director, it)) {
-            if let Err(error) = self.propose(self.own_command(operation)).await? {
+            if let Err(error) = self.consensus.propose(self.consensus.own_command(operation)).await? {
                 tracing::debug!(%error, %director, "cannot complete a failover receipt");
             }
         }
         Ok(convert::write_grant(grant, newest_change(&self.state)))
-    }
-
-    pub fn extend_lease(&self, Lease { asked_at, until }: Lease) {
-        let grant = twinrail_datapath::Grant { asked_at: asked_at.as_nanos(), until: until.as_nanos() };
-        self.frames.extend_lease(grant);
-        self.vhbas.extend_lease(grant);
     }
 }

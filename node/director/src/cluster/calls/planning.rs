@@ -1,9 +1,8 @@
 //! The plans that calls of the API need, made from the state and the control core's view of the world.
 
-use twinrail_common::clock;
+use twinrail_common::clock::{self, unix_millis};
 use twinrail_common::telemetry;
-use twinrail_control::planned_change;
-use twinrail_control::readdress;
+use twinrail_control::{planned_change, readdress};
 use twinrail_failover::placement::{self, View};
 use twinrail_proto::domain::{
     AdapterId, AdapterKind, FailoverCause, HomeMove, Name, Profile, QosPolicy, ResourceKey, ResourceKind, Revision,
@@ -12,18 +11,8 @@ use twinrail_proto::domain::{
 use twinrail_proto::grpc::convert::adapter_name;
 use twinrail_raft_store::state::{Operation, Rejection, State};
 
-use crate::cluster::core::{Core, unix_millis};
-use crate::raft::calls::{CallError, Intent};
-
-/// A change that this director may not know.
-pub fn unreadable(director: &Name) -> CallError {
-    CallError::InvalidTarget(format!(
-        "director '{director}' may run a version that does not support this change: upgrade and start it, or remove it"
-    ))
-}
-
-/// The problem of a stalled director.
-pub const NO_LEASE: &str = "is reachable but has no lease: check TCP connectivity between it and the leader";
+use crate::cluster::core::Core;
+use crate::raft::calls::{CallError, Intent, unknown};
 
 impl Core {
     /// Decides with the planner's view of the world as it is now.
@@ -47,11 +36,12 @@ impl Core {
                 if let Operation::AttachServer { name, machine_id, rails, key: _ } = operation {
                     let path_table = self.links.paths().borrow().clone();
                     let delay = self.control.read(|it| it.timing().of_others(clock::now()).lease());
-                    let checked = self.claims.check((name, machine_id, *rails), &self.state.read(), &path_table, delay);
+                    let checked =
+                        self.reports.claims.check((name, machine_id, *rails), &self.state.read(), &path_table, delay);
                     checked.map_err(CallError::Claim)?;
                 }
                 check_new_addresses(self, operation)?;
-                self.check_level(operation)?;
+                self.consensus.check_level(operation)?;
                 Ok(self.state.read().with_former(operation.clone()))
             }
             Intent::MoveHome { profile, kind, adapter, to, if_match } => {
@@ -61,7 +51,7 @@ impl Core {
                 self.planned_change(state, placement::rebalance(view).moves, FailoverCause::Rebalance)
             })),
             Intent::RebalanceTraffic => {
-                let rates = self.rates.history.recent_rates(unix_millis());
+                let rates = self.reports.rates.history.recent_rates(unix_millis());
                 Ok(self.with_view(|state, view| {
                     let moves = placement::rebalance_traffic(view, &rates).moves;
                     self.planned_change(state, moves, FailoverCause::Rebalance)
@@ -102,11 +92,6 @@ impl Core {
         let trace_id = telemetry::trace_id(&tracing::Span::current());
         planned_change(state, moves, cause, &self.own, unix_millis(), trace_id)
     }
-}
-
-pub fn unknown(kind: ResourceKind, name: &Name) -> CallError {
-    let key = ResourceKey { kind, name: name.clone() };
-    CallError::Rejected(Rejection::NotFound { key, field: None })
 }
 
 fn adapter_id(profile: &Profile, kind: AdapterKind, name: &Name) -> Result<AdapterId, CallError> {

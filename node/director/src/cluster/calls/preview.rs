@@ -2,20 +2,21 @@
 
 use twinrail_control::note;
 use twinrail_failover::placement;
-use twinrail_proto::domain::{AdminState, FailoverCause, HomeMove, Name, ResourceKind};
-use twinrail_proto::grpc::convert::resource_name;
-use twinrail_raft_store::state::{Applied, Change, Command, Effect, Operation, State};
+use twinrail_proto::domain::{AdminState, FailoverCause, HomeMove, Name};
+use twinrail_raft_store::state::{Applied, Command, Effect, Operation, State};
 
 use super::cluster::Cluster;
 use crate::cluster::core::Core;
 use crate::raft::calls::{Answer, CallError};
+use crate::raft::leadership::{next_leader, succession};
+use crate::raft::membership::voters_without;
 
 impl Cluster {
     /// Previews the deployment of a profile that does not exist until `create` is applied.
     pub fn preview_deployment(&self, create: &Operation, profile: &Name, server: &Name) -> Answer {
         let core = self.core();
         let mut state = State::clone(&core.state.read());
-        let create = core.own_command(state.with_former(create.clone()));
+        let create = core.consensus.own_command(state.with_former(create.clone()));
         state.apply(state.revision(), &create).map_err(CallError::Rejected)?;
         let homes = core.control.world().homes_on(&state, profile, server);
         let operation =
@@ -32,10 +33,12 @@ impl Core {
             Operation::SetAdminState { director, admin_state: AdminState::Drained, .. } => {
                 applied.effects.extend(self.evacuation(command, director)?);
                 if *director == self.own {
-                    applied.effects.extend(self.best_leader().map(|successor| self.succession(&successor)));
+                    applied
+                        .effects
+                        .extend(next_leader(&self.consensus).map(|successor| succession(&self.consensus, &successor)));
                 }
             }
-            Operation::DeleteDirector { name, .. } => _ = self.voters_without(name)?,
+            Operation::DeleteDirector { name, .. } => _ = voters_without(&self.consensus, name)?,
             _ => {}
         }
         Ok(applied)
@@ -61,16 +64,5 @@ impl Core {
         let operation = Operation::ChangeHomes { cause_note, moves, receipt: None };
         let Applied { effects, .. } = self.effects_of(&Command { request_id: None, operation, ..command.clone() })?;
         Ok(effects)
-    }
-
-    /// The leadership goes from this director to another one.
-    pub fn succession(&self, successor: &Name) -> Effect {
-        Effect {
-            resource: "cluster".to_owned(),
-            change: Change::Updated,
-            field: Some("leader".to_owned()),
-            before: Some(resource_name(ResourceKind::Director, &self.own)),
-            after: Some(resource_name(ResourceKind::Director, successor)),
-        }
     }
 }

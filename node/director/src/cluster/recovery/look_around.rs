@@ -28,23 +28,25 @@ const SILENT: u32 = 6;
 /// Returns when this director may vote and lead.
 pub(crate) async fn look_around(core: &Core) {
     let (mut unsure, mut told) = (0, false);
-    if core.founded() && core.votes_alone() {
+    if core.consensus.founded() && core.consensus.votes_alone() {
         // A director that this one no longer knows may send hellos, which have backed off if this machine was off.
         tokio::time::sleep(DORMANT_HELLO_INTERVAL + LOOK_AGAIN).await;
     }
     for turn in 0.. {
-        if !core.founded() {
+        if !core.consensus.founded() {
             return;
         }
         let (others, answers) = ask_others(core).await;
         note_logs(core, &others, &answers);
-        let votes_alone = core.votes_alone();
-        let stays = core.peers.history.stays.load(Ordering::Relaxed);
-        let choice = match choose(&core.state.read(), core.own_id, votes_alone.then(|| core.newest_entry()), &answers) {
-            Choice::Join(at) if stays && (answers[at].leads || answers[at].voters > 1) => Choice::Conflict(at),
-            Choice::Join(_) if stays => Choice::Start,
-            choice => choice,
-        };
+        let votes_alone = core.consensus.votes_alone();
+        let stays = core.consensus.peers.history.stays.load(Ordering::Relaxed);
+        let choice =
+            match choose(&core.state.read(), core.own_id, votes_alone.then(|| core.consensus.newest_entry()), &answers)
+            {
+                Choice::Join(at) if stays && (answers[at].leads || answers[at].voters > 1) => Choice::Conflict(at),
+                Choice::Join(_) if stays => Choice::Start,
+                choice => choice,
+            };
         match choice {
             Choice::Start if turn < patience(core.state.read().branches(), votes_alone, &answers) => unsure = BRIEF,
             Choice::Start if turn < SILENT && is_waited_for(core, &others, &answers) => unsure = unsure.max(BRIEF),
@@ -64,7 +66,7 @@ pub(crate) async fn look_around(core: &Core) {
             }
             // Restart the process, so that `rejoin` acts on the choice.
             Choice::Join(_) | Choice::Wait | Choice::Conflict(_) | Choice::Removed(_) => {
-                core.peers.other_branch.notify_one();
+                core.consensus.peers.other_branch.notify_one();
             }
         }
         tokio::time::sleep(LOOK_AGAIN).await;
@@ -83,19 +85,19 @@ fn note_logs(core: &Core, others: &[Director], answers: &[Answer]) {
     if answers.iter().any(|it| it.leads || it.leader != 0) {
         return;
     }
-    let (voters, branches) = (core.voter_ids(), core.state.read().branches().to_vec());
+    let (voters, branches) = (core.consensus.voter_ids(), core.state.read().branches().to_vec());
     for (_, answer) in others
         .iter()
         .zip(answers)
         .filter(|(it, answer)| voters.contains(&it.id.0) && answer.branches == branches && answer.voters > 1)
     {
-        core.peers.high_water.hear(answer.last, clock::now());
+        core.consensus.peers.high_water.hear(answer.last, clock::now());
     }
 }
 
 /// Whether this director is a sole voter that should join a running cluster.
 pub(crate) async fn is_left_alone(core: &Core) -> bool {
-    if !(core.founded() && core.votes_alone()) || restart::met().is_empty() {
+    if !(core.consensus.founded() && core.consensus.votes_alone()) || restart::met().is_empty() {
         return false;
     }
     let (others, answers) = ask_others(core).await;
@@ -105,7 +107,7 @@ pub(crate) async fn is_left_alone(core: &Core) -> bool {
         .zip(&answers)
         .filter(|(_, answer)| answer.applied == 0)
         .for_each(|(it, _)| restart::forget(it.rails.a));
-    matches!(choose(&core.state.read(), core.own_id, Some(core.newest_entry()), &answers), Choice::Join(_))
+    matches!(choose(&core.state.read(), core.own_id, Some(core.consensus.newest_entry()), &answers), Choice::Join(_))
 }
 
 /// Whether the leader reports that this director was removed.
@@ -115,7 +117,7 @@ pub(crate) async fn was_removed(core: &Core) -> bool {
 }
 
 async fn ask_others(core: &Core) -> (Vec<Director>, Vec<Answer>) {
-    let others = others(&core.config, &core.state.read(), core.own_id, core.votes_alone());
+    let others = others(&core.config, &core.state.read(), core.own_id, core.consensus.votes_alone());
     let answers = probe::ask_once(&core.config.cluster, &others, core.links.dial()).await;
     (others, answers)
 }

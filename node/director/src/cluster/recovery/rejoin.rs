@@ -149,10 +149,11 @@ pub(super) fn conflict(leader: &Name, several: bool) {
 impl Core {
     /// Whether this director, which has no leader or is a sole voter, should restart to join another branch.
     pub fn belongs_elsewhere(&self) -> bool {
-        let alone = self.leads() && self.votes_alone();
+        let alone = self.consensus.leads() && self.consensus.votes_alone();
         // Raft keeps reporting a lost leader until a new one is elected.
-        let led = self.peers.settled.is_led(clock::now());
-        let (elsewhere, stays) = (self.peers.elsewhere(), self.peers.history.stays.load(Ordering::Relaxed));
+        let led = self.consensus.peers.settled.is_led(clock::now());
+        let (elsewhere, stays) =
+            (self.consensus.peers.elsewhere(), self.consensus.peers.history.stays.load(Ordering::Relaxed));
         let state = self.state.read();
         elsewhere.iter().any(|it| match alone {
             true => it.voters != 1 || !prevails(state.branches(), &it.branches),
@@ -164,22 +165,22 @@ impl Core {
     /// Whether this sole voter should yield to the majority of another branch, which cannot join it without losing
     /// changes.
     pub fn gives_way(&self) -> bool {
-        let alone = self.leads() && self.votes_alone();
+        let alone = self.consensus.leads() && self.consensus.votes_alone();
         // If several restarts have not helped, that majority cannot elect a leader anyway.
-        alone && restart::times() < GIVES_WAY && self.peers.majority_stays_elsewhere(clock::now())
+        alone && restart::times() < GIVES_WAY && self.consensus.peers.majority_stays_elsewhere(clock::now())
     }
 
     /// Raises revisions and epochs above those of an abandoned branch. Servers that followed that branch would
     /// otherwise reject this cluster's assignments forever.
     pub async fn outrun_other_branch(&self) {
-        let Some((revision, epoch)) = self.agents.followed() else { return };
-        let lives = self.leads() && self.peers.settled.lasts(clock::now());
+        let Some((revision, epoch)) = self.reports.agents.followed() else { return };
+        let lives = self.consensus.leads() && self.consensus.peers.settled.lasts(clock::now());
         if lives && revision > self.state.read().told_revision() {
             tracing::warn!(
                 "servers followed a recovered or restored cluster that is no longer running; raising the revision and \
                  epochs so that they accept this cluster again"
             );
-            let _ = self.propose(self.own_command(Operation::Outrun { revision, epoch })).await;
+            let _ = self.consensus.propose(self.consensus.own_command(Operation::Outrun { revision, epoch })).await;
         }
     }
 }

@@ -38,7 +38,7 @@ pub(crate) async fn keep_backing_up(core: SharedCore) {
     let report = |result: io::Result<()>| {
         let describe = |error| format!("director {} cannot back up to {}: {error}", core.own, directory.display());
         let error = result.err().map(describe);
-        if error != core.monitor.set_backup_error(error.clone()) {
+        if error != core.reports.monitor.set_backup_error(error.clone()) {
             error.inspect(|error| tracing::warn!("{error}"));
         }
     };

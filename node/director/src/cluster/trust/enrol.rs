@@ -8,14 +8,14 @@ use twinrail_common::clock;
 use twinrail_common::config::{CipherSetting, Protect, RailChoice};
 use twinrail_proto::domain::KeyId;
 use twinrail_proto::grpc::internal::v1::enrol_response::Admission;
-use twinrail_proto::grpc::internal::v1::{EnrolRequest, EnrolResponse};
+use twinrail_proto::grpc::internal::v1::{DirectorPeer, EnrolRequest, EnrolResponse};
 use twinrail_proto::grpc::v1;
+use twinrail_raft_store::state::State;
 use twinrail_security::{Kind, PublicKey};
 
 use crate::cluster::calls::cluster::Cluster;
 use crate::machine::access::security::Keys;
 use crate::raft::calls::CallError;
-use crate::serving::servers::assignment::director_peers;
 
 impl Cluster {
     /// The caller need not prove that it has the private key, because the certificate is useless without it. The local
@@ -78,4 +78,14 @@ impl Cluster {
         };
         Err(CallError::InvalidTarget(format!("diskless servers need {lacking}")))
     }
+}
+
+pub fn director_peers(state: &State) -> Vec<DirectorPeer> {
+    let directors = state.directors().values().map(|it| DirectorPeer {
+        name: it.value.name.to_string(),
+        rail_a: it.value.rails.a.to_string(),
+        rail_b: it.value.rails.b.to_string(),
+        id: it.value.id.0,
+    });
+    directors.collect()
 }

@@ -141,7 +141,7 @@ impl Cluster {
         }
         let Some((new, step)) = wanted else { return Ok(()) };
         // A director that was ahead of the state has changed nothing, but its agents must still report.
-        self.core().agents.wake_lagging(&new, step);
+        self.core().reports.agents.wake_lagging(&new, step);
         let hears_all = self.core().control.read(|control| control.hears_all_servers(clock::now()));
         let change = self.core().next_change(&self.local_state(), hears_all);
         match change {
@@ -214,7 +214,9 @@ impl Core {
         }
         let awaited = state.awaited_by_ca_rotation();
         let has_completed = |name: &ResourceKey, member: CaMember| match name.kind {
-            ResourceKind::Server => self.agents.ca_step(&name.name, &fingerprint) >= Some(step) && self.leads(),
+            ResourceKind::Server => {
+                self.reports.agents.ca_step(&name.name, &fingerprint) >= Some(step) && self.consensus.leads()
+            }
             _ => member == CaMember::Director(DirectorId(self.own_id)),
         };
         let completed = awaited.iter().filter(|(name, member)| has_completed(name, *member));
@@ -223,10 +225,11 @@ impl Core {
             return Some(CaChange::Report { fingerprint, completed });
         }
         // Even a forced rotation waits for a running server, which would otherwise lose its traffic.
-        let is_off = |name: &ResourceKey| name.kind == ResourceKind::Server && hears_all && !self.hears(&name.name);
+        let is_off =
+            |name: &ResourceKey| name.kind == ResourceKind::Server && hears_all && !self.reports.hears(&name.name);
         let is_skipped = |name: &ResourceKey| rotation.is_forced && (name.kind == ResourceKind::User || is_off(name));
         let is_complete = awaited.iter().all(|(name, _)| is_skipped(name));
-        (is_complete && self.leads()).then_some(CaChange::Advance { fingerprint, step })
+        (is_complete && self.consensus.leads()).then_some(CaChange::Advance { fingerprint, step })
     }
 }
 

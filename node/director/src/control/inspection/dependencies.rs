@@ -22,7 +22,7 @@ pub(super) fn of_move(core: &Core, moved: &Name) -> Option<Disruption> {
     if profile.application.service.is_none() || profile.is_stopped() {
         return None;
     }
-    let absent = profile.application.settings.after.iter().find(|name| !is_running(core, &state, name))?;
+    let absent = profile.application.settings.after.iter().find(|name| !is_running(&core.reports, &state, name))?;
     let text = format!("profile {moved} would not start on the target, because profile {absent} is not running");
     Some(disruption(moved, text, true))
 }

@@ -6,7 +6,7 @@ use twinrail_proto::domain::{PendingRelease, Revision, TemplateMode};
 use twinrail_proto::grpc::v1::{Disruption, Reason};
 use twinrail_raft_store::state::{Applied, MoveStep, Operation};
 
-use super::assess::Mode;
+use super::assess::{Mode, assess};
 use super::impact::Impact;
 use super::indirect::Indirect;
 use super::warnings::{Check, RoomCheck};
@@ -32,111 +32,113 @@ pub enum GuardError {
     Blocked(Vec<Disruption>),
 }
 
-impl Cluster {
-    pub(crate) async fn call_checked(
-        &self,
-        request: LeaderRequest,
-        force: bool,
-        deadline: Instant,
-    ) -> Result<Checked, GuardError> {
-        let check = Check::of(self.core(), &request);
-        let room = RoomCheck::of(self.core(), &request);
-        let indirect = match &request.intent {
-            Intent::Apply(operation) => Indirect::of(&self.local_state(), operation),
-            _ => Indirect::default(),
-        };
-        let preview = request.validate_only;
-        let mut checked = self.call_guarded(request, force, deadline).await?;
-        if let Some(check) = check {
-            checked.warnings = Box::pin(check.run(self, &checked.applied, preview, deadline)).await;
-            // The unusable port of a LAN in use is already listed as a disruption.
-            for listed in &checked.disruptions {
-                checked
-                    .warnings
-                    .retain(|warning| warning.reason != listed.reason || warning.resource != listed.resource);
-            }
+pub(crate) async fn call_checked(
+    cluster: &Cluster,
+    request: LeaderRequest,
+    force: bool,
+    deadline: Instant,
+) -> Result<Checked, GuardError> {
+    let check = Check::of(cluster.core(), &request);
+    let room = RoomCheck::of(cluster.core(), &request);
+    let indirect = match &request.intent {
+        Intent::Apply(operation) => Indirect::of(&cluster.local_state(), operation),
+        _ => Indirect::default(),
+    };
+    let preview = request.validate_only;
+    let mut checked = call_guarded(cluster, request, force, deadline).await?;
+    if let Some(check) = check {
+        checked.warnings = Box::pin(check.run(cluster, &checked.applied, preview, deadline)).await;
+        // The unusable port of a LAN in use is already listed as a disruption.
+        for listed in &checked.disruptions {
+            checked.warnings.retain(|warning| warning.reason != listed.reason || warning.resource != listed.resource);
         }
-        checked.warnings.extend(room.into_iter().flat_map(|room| room.run(self.core(), &checked.applied)));
-        if !checked.applied.replayed {
-            checked.disruptions.extend(indirect.disruptions);
-            checked.warnings.extend(indirect.warnings);
-        }
-        Ok(checked)
     }
+    checked.warnings.extend(room.into_iter().flat_map(|room| room.run(cluster.core(), &checked.applied)));
+    if !checked.applied.replayed {
+        checked.disruptions.extend(indirect.disruptions);
+        checked.warnings.extend(indirect.warnings);
+    }
+    Ok(checked)
+}
 
-    async fn call_guarded(
-        &self,
-        request: LeaderRequest,
-        force: bool,
-        deadline: Instant,
-    ) -> Result<Checked, GuardError> {
-        if let Some(disruption) = self.check_drain(&request.intent, deadline).await? {
-            if !force {
-                return Err(vec![disruption].into());
-            }
-            let disruptions = vec![Disruption { blocking: false, ..disruption }];
-            return Ok(Checked { applied: self.call(request, deadline).await?, disruptions, ..Checked::default() });
+async fn call_guarded(
+    cluster: &Cluster,
+    request: LeaderRequest,
+    force: bool,
+    deadline: Instant,
+) -> Result<Checked, GuardError> {
+    if let Some(disruption) = cluster.check_drain(&request.intent, deadline).await? {
+        if !force {
+            return Err(vec![disruption].into());
         }
-        if !matches!(&request.intent, Intent::Apply(operation) if can_disrupt(operation)) {
-            return Ok(Checked { applied: self.call(request, deadline).await?, ..Checked::default() });
+        let disruptions = vec![Disruption { blocking: false, ..disruption }];
+        return Ok(Checked { applied: cluster.call(request, deadline).await?, disruptions, ..Checked::default() });
+    }
+    if !matches!(&request.intent, Intent::Apply(operation) if can_disrupt(operation)) {
+        return Ok(Checked { applied: cluster.call(request, deadline).await?, ..Checked::default() });
+    }
+    // Boxed, so that other calls have a small future.
+    Box::pin(call_disruptive(cluster, request, force, deadline)).await
+}
+
+async fn call_disruptive(
+    cluster: &Cluster,
+    request: LeaderRequest,
+    force: bool,
+    deadline: Instant,
+) -> Result<Checked, GuardError> {
+    let preview = cluster.call(LeaderRequest { validate_only: true, ..request.clone() }, deadline).await?;
+    let disruptions = match preview.replayed {
+        true => Vec::new(),
+        false => find_disruptions(cluster, &preview, !request.validate_only, force, deadline).await,
+    };
+    let blocking: Vec<Disruption> = disruptions.iter().filter(|it| it.blocking).cloned().collect();
+    let is_blocked = !blocking.is_empty();
+    let applied = match first_step(cluster, &request, force, is_blocked).filter(|_| !preview.replayed) {
+        _ if request.validate_only && !is_blocked => preview,
+        Some(step) => match cluster.call(step, deadline).await {
+            // Some director cannot read a pending release.
+            Err(CallError::InvalidTarget(_)) if is_blocked => return Err(blocking.into()),
+            answer => answer?,
+        },
+        None if is_blocked => return Err(blocking.into()),
+        None => cluster.call(request, deadline).await?,
+    };
+    Ok(Checked { applied, disruptions, pending: is_blocked, ..Checked::default() })
+}
+
+/// For a release: the request with which its move begins. It has the digest of the original request, so that a
+/// retry is recognised.
+fn first_step(cluster: &Cluster, request: &LeaderRequest, force: bool, is_blocked: bool) -> Option<LeaderRequest> {
+    let Intent::Apply(Operation::ReleaseProfile { profile, to, if_match }) = &request.intent else { return None };
+    let release = PendingRelease { to: to.clone(), force, stopping_since: None };
+    let state = cluster.core().state.read();
+    let operation = moves::begin(&state.profiles().get(profile)?.value, release, is_blocked, *if_match);
+    let asked = Some(digest_of_intent(&request.intent));
+    Some(LeaderRequest { intent: Intent::Apply(operation), asked, ..request.clone() })
+}
+
+/// Waits for flushes, and leaves a quarter of the call's time for the commit.
+async fn find_disruptions(
+    cluster: &Cluster,
+    preview: &Applied,
+    flush: bool,
+    force: bool,
+    deadline: Instant,
+) -> Vec<Disruption> {
+    let mode = Mode { flush, force, deadline: deadline - deadline.saturating_duration_since(Instant::now()) / 4 };
+    _ = tokio::time::timeout_at(mode.deadline, cluster.core().consensus.applied(preview.revision)).await;
+    let impact = Impact::of(&cluster.core().state.read(), &preview.events);
+    let mut disruptions = assess(cluster, &impact, mode).await;
+    while disruptions.iter().any(|it| it.reason() == Reason::DiskFlushing) {
+        // An answer that the deadline cuts short must not hide the flush from a forced change.
+        let next = assess(cluster, &impact, mode).await;
+        if Instant::now() >= mode.deadline {
+            break;
         }
-        // Boxed, so that other calls have a small future.
-        Box::pin(self.call_disruptive(request, force, deadline)).await
+        disruptions = next;
     }
-
-    async fn call_disruptive(
-        &self,
-        request: LeaderRequest,
-        force: bool,
-        deadline: Instant,
-    ) -> Result<Checked, GuardError> {
-        let preview = self.call(LeaderRequest { validate_only: true, ..request.clone() }, deadline).await?;
-        let disruptions = match preview.replayed {
-            true => Vec::new(),
-            false => self.disruptions(&preview, !request.validate_only, force, deadline).await,
-        };
-        let blocking: Vec<Disruption> = disruptions.iter().filter(|it| it.blocking).cloned().collect();
-        let is_blocked = !blocking.is_empty();
-        let applied = match self.first_step(&request, force, is_blocked).filter(|_| !preview.replayed) {
-            _ if request.validate_only && !is_blocked => preview,
-            Some(step) => match self.call(step, deadline).await {
-                // Some director cannot read a pending release.
-                Err(CallError::InvalidTarget(_)) if is_blocked => return Err(blocking.into()),
-                answer => answer?,
-            },
-            None if is_blocked => return Err(blocking.into()),
-            None => self.call(request, deadline).await?,
-        };
-        Ok(Checked { applied, disruptions, pending: is_blocked, ..Checked::default() })
-    }
-
-    /// For a release: the request with which its move begins. It has the digest of the original request, so that a
-    /// retry is recognised.
-    fn first_step(&self, request: &LeaderRequest, force: bool, is_blocked: bool) -> Option<LeaderRequest> {
-        let Intent::Apply(Operation::ReleaseProfile { profile, to, if_match }) = &request.intent else { return None };
-        let release = PendingRelease { to: to.clone(), force, stopping_since: None };
-        let state = self.core().state.read();
-        let operation = moves::begin(&state.profiles().get(profile)?.value, release, is_blocked, *if_match);
-        let asked = Some(digest_of_intent(&request.intent));
-        Some(LeaderRequest { intent: Intent::Apply(operation), asked, ..request.clone() })
-    }
-
-    /// Waits for flushes, and leaves a quarter of the call's time for the commit.
-    async fn disruptions(&self, preview: &Applied, flush: bool, force: bool, deadline: Instant) -> Vec<Disruption> {
-        let mode = Mode { flush, force, deadline: deadline - deadline.saturating_duration_since(Instant::now()) / 4 };
-        _ = tokio::time::timeout_at(mode.deadline, self.core().applied(preview.revision)).await;
-        let impact = Impact::of(&self.core().state.read(), &preview.events);
-        let mut disruptions = self.assess(&impact, mode).await;
-        while disruptions.iter().any(|it| it.reason() == Reason::DiskFlushing) {
-            // An answer that the deadline cuts short must not hide the flush from a forced change.
-            let next = self.assess(&impact, mode).await;
-            if Instant::now() >= mode.deadline {
-                break;
-            }
-            disruptions = next;
-        }
-        disruptions
-    }
+    disruptions
 }
 
 /// Other operations skip the check, which costs a round trip to the leader.

@@ -35,59 +35,58 @@ const AGENT_TIMEOUT: Duration = Duration::from_secs(4);
 pub(super) const DIRECTOR_TIMEOUT: Duration = Duration::from_secs(2);
 const CHECK_SILENCE_EVERY: Duration = Duration::from_millis(100);
 
-impl Cluster {
-    /// Asks the server's agent, through another director if it is not attached to this one. The answer has the
-    /// newest signs of all directors that were asked.
-    pub(crate) async fn inspect(&self, server: &Name, inspection: Inspection) -> InspectServerResponse {
-        let core = self.core();
-        let mut best = core.inspect(server, inspection.clone()).await;
-        let mut signs = signs_in(&best);
-        let others: Vec<Name> = core.state.read().directors().keys().filter(|it| **it != core.own).cloned().collect();
-        let request = InspectServerRequest { server: server.to_string(), inspection: Some(inspection) };
-        for director in others {
-            if best.contact() > Contact::Recent {
-                break;
-            }
-            let call = |mut client: Client, request| async move { client.inspect_server(request).await };
-            let answer = self.ask(&director, AGENT_TIMEOUT + DIRECTOR_TIMEOUT, &request, call).await;
-            signs = answer.iter().map(signs_in).fold(signs, LastSigns::merge);
-            best = answer.filter(|it| it.contact() > best.contact()).unwrap_or(best);
+/// Asks the server's agent, through another director if it is not attached to this one. The answer has the
+/// newest signs of all directors that were asked.
+pub(crate) async fn inspect_server(cluster: &Cluster, server: &Name, inspection: Inspection) -> InspectServerResponse {
+    let core = cluster.core();
+    let mut best = inspect_here(core, server, inspection.clone()).await;
+    let mut signs = signs_in(&best);
+    let others: Vec<Name> = core.state.read().directors().keys().filter(|it| **it != core.own).cloned().collect();
+    let request = InspectServerRequest { server: server.to_string(), inspection: Some(inspection) };
+    for director in others {
+        if best.contact() > Contact::Recent {
+            break;
         }
-        InspectServerResponse { silent_ms: signs.heard.map(age_ms), shut_down_ms: signs.shut_down.map(age_ms), ..best }
+        let call = |mut client: Client, request| async move { client.inspect_server(request).await };
+        let answer = ask_director(cluster, &director, AGENT_TIMEOUT + DIRECTOR_TIMEOUT, &request, call).await;
+        signs = answer.iter().map(signs_in).fold(signs, LastSigns::merge);
+        best = answer.filter(|it| it.contact() > best.contact()).unwrap_or(best);
     }
+    InspectServerResponse { silent_ms: signs.heard.map(age_ms), shut_down_ms: signs.shut_down.map(age_ms), ..best }
+}
 
-    /// The state of a network device on a director. None: it cannot be determined.
-    pub(super) async fn inspect_port(&self, director: &Name, device: &str) -> Option<UplinkState> {
-        if director == self.own() {
-            return self.core().frames.port_state(device);
-        }
-        let call = |mut client: Client, request| async move { client.inspect_port(request).await };
-        let answer =
-            self.ask(director, DIRECTOR_TIMEOUT, &InspectPortRequest { device: device.to_owned() }, call).await;
-        UplinkState::parse(&answer?.state)
+/// The state of a network device on a director. None: it cannot be determined.
+pub(super) async fn inspect_port(cluster: &Cluster, director: &Name, device: &str) -> Option<UplinkState> {
+    if director == cluster.own() {
+        return cluster.core().frames.port_state(device);
     }
+    let call = |mut client: Client, request| async move { client.inspect_port(request).await };
+    let answer =
+        ask_director(cluster, director, DIRECTOR_TIMEOUT, &InspectPortRequest { device: device.to_owned() }, call)
+            .await;
+    UplinkState::parse(&answer?.state)
+}
 
-    /// The frames of a vNIC that its home has dropped or matched with a rule. None: the home does not answer.
-    pub(crate) async fn count_drops(&self, adapter: AdapterId, home: &Name) -> Option<CountDropsResponse> {
-        if home == self.own() {
-            return Some(self.core().count_drops(adapter));
-        }
-        let call = |mut client: Client, request| async move { client.count_drops(request).await };
-        self.ask(home, DIRECTOR_TIMEOUT, &CountDropsRequest { adapter: adapter.0 }, call).await
+/// The frames of a vNIC that its home has dropped or matched with a rule. None: the home does not answer.
+pub(crate) async fn count_drops(cluster: &Cluster, adapter: AdapterId, home: &Name) -> Option<CountDropsResponse> {
+    if home == cluster.own() {
+        return Some(own_drops(cluster.core(), adapter));
     }
+    let call = |mut client: Client, request| async move { client.count_drops(request).await };
+    ask_director(cluster, home, DIRECTOR_TIMEOUT, &CountDropsRequest { adapter: adapter.0 }, call).await
+}
 
-    /// None: the director is unreachable, or of a release without this service.
-    async fn ask<M: Clone, A, F: Future<Output = Result<Response<A>, Status>>>(
-        &self,
-        director: &Name,
-        timeout: Duration,
-        message: &M,
-        call: impl Fn(Client, Request<M>) -> F,
-    ) -> Option<A> {
-        let core = self.core();
-        let call = |channel| call(Client::new(channel), core.identity.request(message.clone()));
-        core.links.call(director, timeout, call).await.ok().map(Response::into_inner)
-    }
+/// None: the director is unreachable, or of a release without this service.
+async fn ask_director<M: Clone, A, F: Future<Output = Result<Response<A>, Status>>>(
+    cluster: &Cluster,
+    director: &Name,
+    timeout: Duration,
+    message: &M,
+    call: impl Fn(Client, Request<M>) -> F,
+) -> Option<A> {
+    let core = cluster.core();
+    let call = |channel| call(Client::new(channel), core.identity.request(message.clone()));
+    core.links.call(director, timeout, call).await.ok().map(Response::into_inner)
 }
 
 type Client = InspectionServiceClient<Channel>;
@@ -104,51 +103,49 @@ pub(super) fn signs_in(answer: &InspectServerResponse) -> LastSigns {
     LastSigns { heard: answer.silent_ms.map(moment), shut_down }
 }
 
-impl Core {
-    async fn inspect(&self, server: &Name, inspection: Inspection) -> InspectServerResponse {
-        let falls_silent = async {
-            while self.hears(server) {
-                sleep(CHECK_SILENCE_EVERY).await;
-            }
-        };
-        let result = tokio::select! {
-            biased;
-            () = falls_silent => Err(Contact::Recent),
-            result = timeout(AGENT_TIMEOUT, self.agents.inspect(server, inspection)) => result.unwrap_or(Err(Contact::NoAnswer)),
-        };
-        let (contact, InspectionResult { findings, applications, log, .. }) = match result {
-            Ok(result) => (Contact::Inspected, result),
-            Err(Contact::Recent) if self.is_silent(server) => (Contact::Silent, InspectionResult::default()),
-            Err(contact) => (contact, InspectionResult::default()),
-        };
-        let silent_ms = self.silence_of(server).map(|silence| silence.as_millis() as u64);
-        let shut_down_ms = self.agents.shut_down_at(server).map(age_ms);
-        InspectServerResponse { contact: contact.into(), findings, applications, log, silent_ms, shut_down_ms }
-    }
-
-    fn is_silent(&self, server: &Name) -> bool {
-        let is_unclaimed = self.state.read().servers().get(server).is_none_or(|it| it.value.machine_id.is_none());
-        let never_heard = || clock::now().since(self.started) >= HEARS_ALL_WITHIN;
-        is_unclaimed || self.silence_of(server).map_or_else(never_heard, |it| it >= SILENT_AFTER)
-    }
-
-    fn count_drops(&self, adapter: AdapterId) -> CountDropsResponse {
-        let drops = self.frames.counters().adapters.remove(&adapter).unwrap_or_default().drops;
-        let count = |cause| drops.get(&cause).copied().unwrap_or(0);
-        let restricted = RestrictedFrames {
-            wrong_address: count(Cause::WrongAddress),
-            router_message: count(Cause::RouterMessage),
-            not_a_peer: count(Cause::NotAPeer),
-            access_list: count(Cause::AccessList),
-            unparsable: count(Cause::Unparsable),
-        };
-        let write = |(filter, matches)| Filters::new(&self.state.read()).write_matches(adapter, &filter, matches);
-        CountDropsResponse {
-            wrong_mac: count(Cause::WrongMac),
-            wrong_vlan: count(Cause::WrongVlan),
-            restricted: Some(restricted).filter(|frames| *frames != RestrictedFrames::default()),
-            rule_matches: self.frames.rule_matches(adapter).map(write).unwrap_or_default(),
+async fn inspect_here(core: &Core, server: &Name, inspection: Inspection) -> InspectServerResponse {
+    let falls_silent = async {
+        while core.reports.hears(server) {
+            sleep(CHECK_SILENCE_EVERY).await;
         }
+    };
+    let result = tokio::select! {
+        biased;
+        () = falls_silent => Err(Contact::Recent),
+        result = timeout(AGENT_TIMEOUT, core.reports.agents.inspect(server, inspection)) => result.unwrap_or(Err(Contact::NoAnswer)),
+    };
+    let (contact, InspectionResult { findings, applications, log, .. }) = match result {
+        Ok(result) => (Contact::Inspected, result),
+        Err(Contact::Recent) if is_silent(core, server) => (Contact::Silent, InspectionResult::default()),
+        Err(contact) => (contact, InspectionResult::default()),
+    };
+    let silent_ms = core.reports.silence_of(server).map(|silence| silence.as_millis() as u64);
+    let shut_down_ms = core.reports.agents.shut_down_at(server).map(age_ms);
+    InspectServerResponse { contact: contact.into(), findings, applications, log, silent_ms, shut_down_ms }
+}
+
+fn is_silent(core: &Core, server: &Name) -> bool {
+    let is_unclaimed = core.state.read().servers().get(server).is_none_or(|it| it.value.machine_id.is_none());
+    let never_heard = || clock::now().since(core.started) >= HEARS_ALL_WITHIN;
+    is_unclaimed || core.reports.silence_of(server).map_or_else(never_heard, |it| it >= SILENT_AFTER)
+}
+
+fn own_drops(core: &Core, adapter: AdapterId) -> CountDropsResponse {
+    let drops = core.frames.counters().adapters.remove(&adapter).unwrap_or_default().drops;
+    let count = |cause| drops.get(&cause).copied().unwrap_or(0);
+    let restricted = RestrictedFrames {
+        wrong_address: count(Cause::WrongAddress),
+        router_message: count(Cause::RouterMessage),
+        not_a_peer: count(Cause::NotAPeer),
+        access_list: count(Cause::AccessList),
+        unparsable: count(Cause::Unparsable),
+    };
+    let write = |(filter, matches)| Filters::new(&core.state.read()).write_matches(adapter, &filter, matches);
+    CountDropsResponse {
+        wrong_mac: count(Cause::WrongMac),
+        wrong_vlan: count(Cause::WrongVlan),
+        restricted: Some(restricted).filter(|frames| *frames != RestrictedFrames::default()),
+        rule_matches: core.frames.rule_matches(adapter).map(write).unwrap_or_default(),
     }
 }
 
@@ -164,7 +161,7 @@ impl InspectionService for InspectionEndpoint {
     ) -> Result<Response<InspectServerResponse>, Status> {
         let InspectServerRequest { server, inspection } = request.into_inner();
         let server = Name::new(server).map_err(|error| Status::invalid_argument(format!("server: {error}")))?;
-        Ok(Response::new(self.core.inspect(&server, inspection.unwrap_or_default()).await))
+        Ok(Response::new(inspect_here(&self.core, &server, inspection.unwrap_or_default()).await))
     }
 
     async fn inspect_port(
@@ -176,6 +173,6 @@ impl InspectionService for InspectionEndpoint {
     }
 
     async fn count_drops(&self, request: Request<CountDropsRequest>) -> Result<Response<CountDropsResponse>, Status> {
-        Ok(Response::new(self.core.count_drops(AdapterId(request.get_ref().adapter))))
+        Ok(Response::new(own_drops(&self.core, AdapterId(request.get_ref().adapter))))
     }
 }

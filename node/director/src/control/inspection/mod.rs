@@ -13,12 +13,12 @@
 
 mod assess;
 mod dependencies;
-mod guard;
+pub mod guard;
 mod impact;
 mod indirect;
-mod inspect;
-mod moves;
-mod ports;
+pub mod inspect;
+pub mod moves;
+pub mod ports;
 mod warnings;
 
 pub use guard::{Checked, GuardError};

@@ -13,8 +13,9 @@ use twinrail_proto::grpc::internal::v1::inspect_server_response::Contact;
 use twinrail_proto::grpc::v1::{ApplicationState, ApplicationStatus, ApplicationStep, Disruption, Reason, StepState};
 use twinrail_raft_store::state::{Operation, Versioned};
 
-use super::assess::Mode;
+use super::assess::{Mode, assess, assess_target};
 use super::impact::{Impact, Move};
+use super::inspect::inspect_server;
 use crate::cluster::calls::cluster::Cluster;
 use crate::raft::calls::{Answer as CallAnswer, CallError};
 use crate::serving::servers::repair::failure;
@@ -43,27 +44,25 @@ pub(crate) async fn run_move_task(cluster: Cluster, Task { ticket, profile, acti
     cluster.core().control.send(Event::MoveAnswered(ticket, answer)).await;
 }
 
-impl Cluster {
-    /// What the profile's pending release is waiting for.
-    pub(crate) async fn blockers_of(&self, profile: &Name, deadline: Instant) -> Vec<Disruption> {
-        let found = self.core().state.read().profiles().get(profile).map(|profile| profile.value.clone());
-        let Some(profile) = found else { return Vec::new() };
-        let Some(binding) = &profile.binding else { return Vec::new() };
-        let Some(release) = &binding.pending else { return Vec::new() };
-        if !release.force {
-            let impact = Impact::of_release(&profile, release.to.as_ref());
-            return blocking(self.assess(&impact, Mode { flush: false, force: false, deadline }).await);
-        }
-        // A forced release waits for nothing else, and a read must not start a flush.
-        let text = format!("server {} is flushing its file systems", binding.server);
-        let resource = resource_name(ResourceKind::Server, &binding.server);
-        vec![Disruption { resource, reason: Reason::DiskFlushing.into(), text, blocking: true }]
+/// What the profile's pending release is waiting for.
+pub(crate) async fn blockers_of(cluster: &Cluster, profile: &Name, deadline: Instant) -> Vec<Disruption> {
+    let found = cluster.core().state.read().profiles().get(profile).map(|profile| profile.value.clone());
+    let Some(profile) = found else { return Vec::new() };
+    let Some(binding) = &profile.binding else { return Vec::new() };
+    let Some(release) = &binding.pending else { return Vec::new() };
+    if !release.force {
+        let impact = Impact::of_release(&profile, release.to.as_ref());
+        return blocking(assess(cluster, &impact, Mode { flush: false, force: false, deadline }).await);
     }
+    // A forced release waits for nothing else, and a read must not start a flush.
+    let text = format!("server {} is flushing its file systems", binding.server);
+    let resource = resource_name(ResourceKind::Server, &binding.server);
+    vec![Disruption { resource, reason: Reason::DiskFlushing.into(), text, blocking: true }]
 }
 
 async fn application(cluster: &Cluster, profile: &Versioned<Profile>) -> Application {
     let server = &profile.value.binding.as_ref().expect("a moving profile is bound").server;
-    let answer = cluster.inspect(server, Inspection::default()).await;
+    let answer = inspect_server(cluster, server, Inspection::default()).await;
     match answer.contact() {
         Contact::Silent if is_booting(cluster, &profile.value, server) => return Application::Unreachable,
         Contact::Silent => return Application::ServerSilent,
@@ -88,14 +87,17 @@ async fn application(cluster: &Cluster, profile: &Versioned<Profile>) -> Applica
 /// A diskless server is silent while it starts the kernel of a profile that has arrived.
 fn is_booting(cluster: &Cluster, profile: &Profile, server: &Name) -> bool {
     let has_arrived = profile.binding.as_ref().is_some_and(|binding| binding.pending.is_none());
-    has_arrived && profile.boots() && cluster.core().silence_of(server).is_some_and(|silence| silence < LONG_GRACE)
+    has_arrived
+        && profile.boots()
+        && cluster.core().reports.silence_of(server).is_some_and(|silence| silence < LONG_GRACE)
 }
 
 /// A diskless server restarts through its firmware when its profile has left.
 async fn check_return(cluster: &Cluster, profile: &Profile, server: &Name, deadline: Instant) -> Check {
-    let blockers = cluster.assess_target(&Move::of(profile, server), deadline).await;
+    let blockers = assess_target(cluster, &Move::of(profile, server), deadline).await;
     let is_offline = blockers.iter().any(|blocker| blocker.reason() == Reason::ServerOffline);
-    let age = profile.last_move.as_ref().map(|record| cluster.core().cluster_time().saturating_sub(record.began));
+    let age =
+        profile.last_move.as_ref().map(|record| cluster.core().consensus.cluster_time().saturating_sub(record.began));
     let is_recent = age.is_some_and(|ms| Duration::from_millis(ms) < RESTARTS_WITHIN);
     if is_offline && is_recent && profile.boots() { Check::Restarting } else { verdict(blockers) }
 }
@@ -104,14 +106,14 @@ async fn release_blockers(cluster: &Cluster, profile: &Profile, stopped: bool, d
     let release = profile.binding.as_ref().and_then(|binding| binding.pending.as_ref()).expect("a release is checked");
     // The target is asked first: inspecting an idle disk opens it exclusively, which could make a `mount` fail.
     if let Some(target) = release.to.as_ref().filter(|_| !release.force) {
-        let blockers = cluster.assess_target(&Move::of(profile, target), deadline).await;
+        let blockers = assess_target(cluster, &Move::of(profile, target), deadline).await;
         if !blockers.is_empty() {
             return blockers;
         }
     }
     let impact = Impact::of_release(profile, release.to.as_ref());
     let impact = if stopped { impact.after_stop() } else { impact };
-    blocking(cluster.assess(&impact, Mode { flush: true, force: release.force, deadline }).await)
+    blocking(assess(cluster, &impact, Mode { flush: true, force: release.force, deadline }).await)
 }
 
 fn blocking(mut disruptions: Vec<Disruption>) -> Vec<Disruption> {
@@ -131,7 +133,7 @@ fn verdict(blockers: Vec<Disruption>) -> Check {
 
 async fn commit(cluster: &Cluster, profile: &Profile, operation: Operation) -> Answer {
     let core = cluster.core();
-    let Ok(outcome) = core.propose(core.own_command(operation)).await else { return Answer::Ended };
+    let Ok(outcome) = core.consensus.propose(core.consensus.own_command(operation)).await else { return Answer::Ended };
     let release = profile.binding.as_ref().and_then(|binding| binding.pending.as_ref());
     if outcome.is_ok() && release.is_some_and(|release| release.stopping_since.is_none()) {
         tracing::info!(profile = %profile.name, "starting a pending release that is no longer blocked");
@@ -141,7 +143,7 @@ async fn commit(cluster: &Cluster, profile: &Profile, operation: Operation) -> A
 
 async fn answer_of(cluster: &Cluster, outcome: CallAnswer) -> Answer {
     match outcome {
-        Ok(applied) => cluster.core().applied(applied.revision).await,
+        Ok(applied) => cluster.core().consensus.applied(applied.revision).await,
         Err(CallError::Rejected(_)) => return Answer::Rejected,
         Err(_) => {}
     }

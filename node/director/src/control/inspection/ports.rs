@@ -24,21 +24,18 @@ const OWN_NAME: &str = "twr_";
 /// The aliases of the agent's TAP devices begin with this.
 const OWN_ALIAS: &str = "twinrail ";
 
-impl Cluster {
-    pub(crate) async fn director_ports(&self, director: &Name) -> Result<ListDirectorPortsResponse, CallError> {
-        let core = self.core();
-        if *director == core.own {
-            return Ok(own_ports(core).await);
-        }
-        let call = |channel| {
-            let name = resource_name(ResourceKind::Director, director);
-            let request = core.identity.request(ListDirectorPortsRequest { name });
-            async move { MonitorServiceClient::new(channel).list_ports(request).await }
-        };
-        let failed =
-            |error| CallError::InvalidTarget(format!("cannot list the ports of director '{director}': {error}"));
-        Ok(core.links.call(director, DIRECTOR_TIMEOUT, call).await.map_err(failed)?.into_inner())
+pub(crate) async fn director_ports(cluster: &Cluster, director: &Name) -> Result<ListDirectorPortsResponse, CallError> {
+    let core = cluster.core();
+    if *director == core.own {
+        return Ok(own_ports(core).await);
     }
+    let call = |channel| {
+        let name = resource_name(ResourceKind::Director, director);
+        let request = core.identity.request(ListDirectorPortsRequest { name });
+        async move { MonitorServiceClient::new(channel).list_ports(request).await }
+    };
+    let failed = |error| CallError::InvalidTarget(format!("cannot list the ports of director '{director}': {error}"));
+    Ok(core.links.call(director, DIRECTOR_TIMEOUT, call).await.map_err(failed)?.into_inner())
 }
 
 pub(crate) async fn own_ports(core: &SharedCore) -> ListDirectorPortsResponse {

@@ -13,7 +13,6 @@ mod convert;
 mod duplicate_login;
 mod home;
 mod homes;
-pub mod lease_gates;
 mod leases;
 mod login_queue;
 mod npiv;
@@ -31,9 +30,10 @@ use std::thread::JoinHandle;
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use twinrail_common::telemetry::error_text;
 use twinrail_control::StandIns;
 use twinrail_datapath::auth::Keyring;
-use twinrail_datapath::{Bell, Clock, Grant, Nanos, Priority, Waiter};
+use twinrail_datapath::{Bell, Clock, Grant, LeaseGate, Nanos, Priority, Waiter};
 use twinrail_failover::lease::grantor_wait;
 use twinrail_proto::domain::{AdapterId, Epoch, IscsiPort, Name, RailAddresses, San};
 use twinrail_proto::rail::ClusterTag;
@@ -43,19 +43,19 @@ use twinrail_raft_store::store::StateView;
 use twinrail_storage::commands::rdma::DataPorts;
 use twinrail_storage::commands::tcp::{Listening, Refusals, TcpTargets};
 use twinrail_storage::polling::{PollPermit, Polling};
-use twinrail_storage::san::iscsi::Portals;
-
-pub use home::Facts;
-pub use npiv::guard_ports;
-pub use phases::{milliseconds, phase_times};
-pub use sans::Renew;
-pub use shared_status::{Admitted, SharedStatus};
+use twinrail_storage::san::iscsi::{Portals, Ungated};
 
 use home::Place;
 use sans::Sans;
 use spread::Spread;
 use table::{Own, node_names, sans_in_use, vhba_table};
 use thread::Worker;
+
+pub use home::Facts;
+pub use npiv::guard_ports;
+pub use phases::{milliseconds, phase_times};
+pub use sans::Renew;
+pub use shared_status::{Admitted, SharedStatus};
 
 /// The handle of the vHBA threads. Dropping it stops them and cuts their sessions.
 pub struct Vhbas {
@@ -110,7 +110,7 @@ impl Vhbas {
         let servers = BTreeMap::new();
         let targets = TcpTargets::listen(Listening { addresses: rails, port: COMMAND_PORT, data, servers, keyring })?;
         // Only after the listener is bound: a second director process must not delete the ports of the first.
-        let sans = Sans::new(npiv::npiv_ports(rails)?, lease_gates::load(rails), skip_fence);
+        let sans = Sans::new(npiv::npiv_ports(rails)?, load_lease_gate(rails), skip_fence);
         let refusals = targets.refusals();
         let targets = targets.split(threads)?;
         let waiters = targets.iter().map(|it| Waiter::new(&it.fd())).collect::<io::Result<Vec<_>>>()?;
@@ -199,6 +199,15 @@ impl Vhbas {
         self.sans.portals(san, port)
     }
 
+    pub fn lease_gate(&self) -> Option<Arc<LeaseGate>> {
+        self.sans.gate.clone()
+    }
+
+    /// The other directors that have no lease gate.
+    pub fn set_ungated(&self, directors: Vec<Ungated>) {
+        self.sans.set_ungated(directors);
+    }
+
     /// Sets how long a previous home may keep serving after this director replaced it.
     pub fn set_others_lease(&self, lease: Duration) {
         self.sans.set_stopped_after(grantor_wait(lease));
@@ -221,6 +230,11 @@ impl Drop for EndMark {
     fn drop(&mut self) {
         self.0.end();
     }
+}
+
+fn load_lease_gate(rails: RailAddresses) -> Option<Arc<LeaseGate>> {
+    let warn = |error: &std::io::Error| tracing::warn!(error = error_text(error), "cannot load the lease gate");
+    LeaseGate::load(rails.a).inspect_err(warn).ok().map(Arc::new)
 }
 
 #[cfg(test)]

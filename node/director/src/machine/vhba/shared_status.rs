@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use tokio::sync::{Notify, watch};
+use twinrail_common::clock::unix_millis;
 use twinrail_datapath::{Bell, Grant, Nanos, monotonic_ns};
 use twinrail_failover::Moment;
 use twinrail_proto::domain::{AdapterId, Epoch, UnixMillis};
@@ -13,7 +14,6 @@ use twinrail_storage::commands::target::Counters;
 
 use super::home::{Admission, Facts};
 use super::table::VhbaTable;
-use crate::cluster::core::unix_millis;
 
 /// For the thread. A newer table or grant takes the place of an older one.
 #[derive(Default)]

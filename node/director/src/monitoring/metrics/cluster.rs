@@ -3,13 +3,14 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
+use twinrail_common::clock::unix_millis;
 use twinrail_common::telemetry::metrics::{Families, Labels};
 use twinrail_proto::domain::{AdapterKind, FailoverCause, MoveState, Profile, UnixMillis};
 use twinrail_proto::grpc::v1::{ClusterProblem, Severity};
 use twinrail_raft_store::state::State;
 
 use super::label_value;
-use crate::cluster::core::{Core, unix_millis};
+use crate::cluster::core::Core;
 use crate::monitoring::webhook::affected;
 use crate::serving::traffic::failovers::NewReceipts;
 
@@ -20,8 +21,8 @@ const MOVE_RESULTS: [&str; 3] = ["done", "failed", "stayed"];
 
 /// An isolated director exports no problems, because the other directors may be serving all profiles.
 pub fn problems(core: &Core, families: &mut Families<'_>) -> fmt::Result {
-    let list = core.monitor.list(&core.state.read(), false);
-    if !list.incomplete.is_empty() && !core.monitor.is_leading() {
+    let list = core.reports.monitor.list(&core.state.read(), false);
+    if !list.incomplete.is_empty() && !core.reports.monitor.is_leading() {
         return Ok(());
     }
     let counts = [Severity::Critical, Severity::Warning, Severity::Info].map(|severity| {
@@ -57,10 +58,10 @@ fn problem_labels(problem: &ClusterProblem) -> Labels {
 }
 
 pub fn resources(core: &Core, families: &mut Families<'_>) -> fmt::Result {
-    if !core.monitor.is_leading() {
+    if !core.reports.monitor.is_leading() {
         return Ok(());
     }
-    let states = core.monitor.profile_states();
+    let states = core.reports.monitor.profile_states();
     let states =
         states.iter().map(|(name, state)| (vec![("profile", name.to_string()), ("state", state.to_string())], 1.0));
     let help = "1 for the profile's state: undeployed, starting, running, moving, stopped or outage (leader only)";

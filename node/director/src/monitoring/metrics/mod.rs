@@ -25,6 +25,7 @@ use crate::cluster::status::{AdapterCounts, peer_name};
 use crate::machine::vhba::Facts;
 use crate::raft::peers::Vote;
 use crate::serving::servers::spares::coverage;
+use crate::serving::traffic::home::served_traffic;
 
 pub const PATH: &str = "/metrics";
 
@@ -69,15 +70,15 @@ impl Collector for DirectorMetrics {
 
 fn director(core: &Core, families: &mut Families<'_>) -> fmt::Result {
     let lease = core.control.lease_left().map_or(0.0, |left| left.as_secs_f64());
-    let log = core.newest_entry();
+    let log = core.consensus.newest_entry();
     let store = core.store.view();
-    let (leads, status) = (core.leads() && core.reaches_majority(), core.status());
+    let (leads, status) = (core.consensus.leads() && core.consensus.reaches_majority(), core.status());
     families.gauge(
         "leader",
         "1 if this director is the leader and reaches a quorum, otherwise 0",
         if leads { 1.0 } else { 0.0 },
     )?;
-    families.gauge("term", "Current Raft term", core.term() as f64)?;
+    families.gauge("term", "Current Raft term", core.consensus.term() as f64)?;
     families.gauge("log_index", "Index of the last Raft log entry", log as f64)?;
     families.gauge(
         "applied_revision",
@@ -124,7 +125,7 @@ fn director(core: &Core, families: &mut Families<'_>) -> fmt::Result {
     };
     families.gauges("uplink_up", "1 if this director's port on the LAN is up", ports("lan", ResourceKind::Lan))?;
     families.gauges("san_up", "1 if this director can reach the SAN", ports("san", ResourceKind::San))?;
-    let disk = f64::from(core.disk_of(core.own_id)) / 100.0;
+    let disk = f64::from(core.reports.directors.of(core.own_id).disk_used) / 100.0;
     families.gauge("disk_used_ratio", "Used fraction of the file system that holds the store", disk)?;
     let store = [
         ("batches", store.batches),
@@ -140,9 +141,10 @@ fn director(core: &Core, families: &mut Families<'_>) -> fmt::Result {
 
 fn spares(core: &Core, families: &mut Families<'_>) -> fmt::Result {
     let (mut stranded, mut uncovered, mut covered) = (0, 0, 0);
-    if core.leads() && core.reaches_majority() {
+    if core.consensus.leads() && core.consensus.reaches_majority() {
         let state = core.state.read();
-        let (agents, lost) = (core.running_agents(&state), core.control.read(|it| it.lost_servers(clock::now())));
+        let (agents, lost) =
+            (core.reports.running_agents(&state), core.control.read(|it| it.lost_servers(clock::now())));
         stranded = lost.map_or(0, |it| it.stranded(&state, &agents));
         (uncovered, covered) = coverage(core, &state).map_or((0, 0), |it| (it.uncovered.len(), it.losses_covered));
     }
@@ -163,7 +165,8 @@ fn security(core: &Core, families: &mut Families<'_>) -> fmt::Result {
         let own = keys.own.certificate().map(|it| (format!("directors/{}", core.own), it.not_after));
         own.into_iter().chain([("ca".to_owned(), keys.authorities().presenting().not_after)])
     });
-    let servers = core.agents.certificates().into_iter().map(|(server, ends)| (format!("servers/{server}"), ends));
+    let servers =
+        core.reports.agents.certificates().into_iter().map(|(server, ends)| (format!("servers/{server}"), ends));
     let left = own.chain(servers).map(|(holder, ends)| (vec![("holder", holder)], ends as f64 - now() as f64));
     families.gauges(
         "certificate_seconds_left",
@@ -222,7 +225,7 @@ fn traffic(counters: &Counters, pick: fn((u64, u64)) -> u64) -> Vec<(Labels, u64
 }
 
 fn adapter_rates(core: &Core, families: &mut Families<'_>) -> fmt::Result {
-    let adapters = core.adapter_traffic(None);
+    let adapters = served_traffic(core, None);
     let labels =
         |it: &AdapterTraffic, key, value: &str| vec![("adapter", it.adapter_id.to_string()), (key, value.into())];
     let flows = adapters.iter().flat_map(|it| {
@@ -262,7 +265,7 @@ fn adapter_rates(core: &Core, families: &mut Families<'_>) -> fmt::Result {
 }
 
 fn port_rates(core: &Core, families: &mut Families<'_>) -> fmt::Result {
-    let ports = core.rates.ports.lock().clone();
+    let ports = core.reports.rates.ports.lock().clone();
     let rates = ports.iter().flat_map(|it| {
         let labels = |direction: &str| vec![("port", it.device.clone()), ("direction", direction.to_owned())];
         [(labels("sent"), it.sent_bits_per_second as f64), (labels("received"), it.received_bits_per_second as f64)]

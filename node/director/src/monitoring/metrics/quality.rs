@@ -28,7 +28,7 @@ pub(super) fn rails(core: &Core, families: &mut Families<'_>) -> fmt::Result {
 }
 
 pub(super) fn uplinks(core: &Core, families: &mut Families<'_>) -> fmt::Result {
-    let report = core.peers.network_report();
+    let report = core.reports.directors.own().network.clone();
     let mut losses = Vec::new();
     for (lan, probes) in &report.probes {
         losses.push((format!("lans/{lan}"), probes.losses.values().map(|loss| loss.permille).min()));

@@ -6,7 +6,6 @@
 
 mod observe;
 pub mod problems;
-mod queries;
 mod reports;
 pub mod service;
 pub mod tasks;

@@ -11,17 +11,16 @@ use twinrail_proto::domain::{
 use twinrail_proto::grpc::convert::{resource_name, write_move_problem};
 use twinrail_proto::grpc::v1::{Reason, Security};
 use twinrail_raft_store::state::State;
+use twinrail_status::observed::{Cause, DirectorView, LanFault, Observed, Path};
+use twinrail_status::profiles::network_of;
 
 use super::reports::Answer;
 use crate::cluster::calls::cluster::Cluster;
 use crate::cluster::core::Core;
 use crate::cluster::status::{ClusterStatus, DirectorStatus, UplinkStatus};
 use crate::raft::peers::Vote;
+use crate::reports::networks::{VlanFault, deployed_vnics, needed_mtus, vlan_faults};
 use crate::serving::servers::spares::coverage;
-use crate::serving::uplinks::condition::{VlanFault, needed_mtus, vlan_faults};
-use crate::serving::uplinks::vlan_probes::deployed_vnics;
-use twinrail_status::observed::{Cause, DirectorView, LanFault, Observed, Path};
-use twinrail_status::profiles::network_of;
 
 /// The usage of the store's file system, in percent, from which it is a problem.
 const NEARLY_FULL: u32 = 90;
@@ -31,7 +30,7 @@ pub fn observe(cluster: &Cluster, answers: BTreeMap<Name, Answer>) -> Observed {
     let core = cluster.core();
     let status = core.status();
     let mut observed = Observed {
-        now: core.cluster_time(),
+        now: core.consensus.cluster_time(),
         no_quorum: no_quorum(core, &status),
         losses_tolerated: status.losses_tolerated(),
         open_access: status.directors.iter().filter_map(open_access).min(),
@@ -61,7 +60,8 @@ pub fn observe(cluster: &Cluster, answers: BTreeMap<Name, Answer>) -> Observed {
     }
     observed.paths = paths(&status, &observed);
     let state = core.state.read();
-    let unattached = state.servers().keys().filter(|name| !observed.servers.contains_key(*name) && core.hears(name));
+    let unattached =
+        state.servers().keys().filter(|name| !observed.servers.contains_key(*name) && core.reports.hears(name));
     observed.unattached = unattached.cloned().collect();
     observed.lan_faults = lan_faults(core, &state, &status);
     observed.awaited_graces = awaited_graces(core, &state);
@@ -71,7 +71,7 @@ pub fn observe(cluster: &Cluster, answers: BTreeMap<Name, Answer>) -> Observed {
 
 fn no_quorum(core: &Core, status: &ClusterStatus) -> Option<Cause> {
     let own = &core.own;
-    if !core.founded() {
+    if !core.consensus.founded() {
         let reason = Some(status.waits_for.reason()).filter(|reason| *reason != Reason::Unspecified);
         let text = format!("director {own} belongs to no cluster: {}", status.waits_for.text);
         return Some(Cause::new(reason.unwrap_or(Reason::NotBootstrapped), text));
@@ -127,7 +127,8 @@ fn director_view(core: &Core, director: &DirectorStatus, has_quorum: bool) -> Di
     if failure.is_some() {
         return DirectorView { failure, ..DirectorView::default() };
     }
-    let mut problems: Vec<Cause> = core.network_of(&director.name).rails.iter().cloned().map(Cause::from).collect();
+    let mut problems: Vec<Cause> =
+        core.reports.director(&director.name).network.rails.iter().cloned().map(Cause::from).collect();
     if director.vote != Vote::Counts && has_quorum {
         problems.push(cause(Reason::DirectorBehind, "is not up to date with the leader, so its vote does not count"));
     }
@@ -180,12 +181,7 @@ fn graded_paths(kind: ResourceKind, name: &Name, grades: &[(Name, Rail, PathGrad
 fn lossy_portals(core: &Core, status: &ClusterStatus) -> BTreeMap<(String, String), Vec<Name>> {
     let mut found: BTreeMap<_, Vec<Name>> = BTreeMap::new();
     for DirectorStatus { name, .. } in status.directors.iter().filter(|director| director.alive) {
-        let sans = if *name == core.own {
-            core.peers.own_san_probes.lock().clone()
-        } else {
-            core.network_of(name).sans.clone()
-        };
-        for (san, probes) in sans {
+        for (san, probes) in core.reports.director(name).network.sans.clone() {
             for portal in probes.lossy_portals {
                 found.entry((san.clone(), portal)).or_default().push(name.clone());
             }
@@ -196,7 +192,7 @@ fn lossy_portals(core: &Core, status: &ClusterStatus) -> BTreeMap<(String, Strin
 
 fn lan_faults(core: &Core, state: &State, status: &ClusterStatus) -> Vec<LanFault> {
     let mut faults = Vec::new();
-    for VlanFault { lan, director, reason, text, next_step, vnics } in vlan_faults(core, state) {
+    for VlanFault { lan, director, reason, text, next_step, vnics } in vlan_faults(&core.reports, state) {
         faults.push(LanFault { lan, director, cause: Cause::new(reason, text), next_step: Some(next_step), vnics });
     }
     for director in status.directors.iter().filter(|director| director.alive && !director.network_problems.is_empty()) {
@@ -207,12 +203,12 @@ fn lan_faults(core: &Core, state: &State, status: &ClusterStatus) -> Vec<LanFaul
 
 fn port_faults(core: &Core, state: &State, director: &Name) -> Vec<LanFault> {
     let needed = needed_mtus(state);
-    let network = core.network_of(director);
+    let network = core.reports.director(director).network.clone();
     let mut faults = Vec::new();
     for lan in state.lans().keys() {
         let resource = resource_name(ResourceKind::Lan, lan);
         let Some(port) = network.ports.get(&resource) else { continue };
-        for problem in core.port_problems(director, &resource, needed.get(&resource).copied().unwrap_or(0)) {
+        for problem in core.reports.port_problems(director, &resource, needed.get(&resource).copied().unwrap_or(0)) {
             let is_affected = |vnic: &&Vnic| match problem.reason() {
                 _ if vnic.settings.lan != *lan => false,
                 Reason::LanMtuTooLow => u32::from(vnic.settings.mtu.get()) > port.mtu,

@@ -36,12 +36,12 @@ pub async fn watch_problems(core: SharedCore) {
     loop {
         ticks.tick().await;
         let has_lease = core.control.lease_left().is_some();
-        quorum_since = has_lease.then(|| quorum_since.unwrap_or_else(|| core.cluster_time()));
-        let received = core.monitor.current.lock().received;
+        quorum_since = has_lease.then(|| quorum_since.unwrap_or_else(|| core.consensus.cluster_time()));
+        let received = core.reports.monitor.current.lock().received;
         if let Some(at) = received {
             recorder = None;
             let trusted_for = if has_lease { TRUSTED_FOR } else { TRUSTED_WITHOUT_LEASE };
-            if !core.leads() && clock::now().since(at) < trusted_for {
+            if !core.consensus.leads() && clock::now().since(at) < trusted_for {
                 continue;
             }
         }
@@ -58,15 +58,15 @@ struct ProblemRecorder {
 impl ProblemRecorder {
     fn new(core: &Core) -> Self {
         let now = now(core);
-        let mut list = List::new(&core.monitor.snapshot().problems, now);
+        let mut list = List::new(&core.reports.monitor.snapshot().problems, now);
         list.merge(core.state.read().stored_problems().values(), now);
         Self { list, disks: DiskWatch::default() }
     }
 
     async fn update(&mut self, cluster: &Cluster, quorum_since: Option<UnixMillis>) {
         let core = cluster.core();
-        let before = core.monitor.snapshot();
-        let was_leading = core.monitor.is_leading();
+        let before = core.reports.monitor.snapshot();
+        let was_leading = core.reports.monitor.is_leading();
         let servers = core.state.read().servers().keys().cloned().collect();
         let answers = collect(cluster, servers, was_leading.then_some(before.version)).await;
         let versions: Vec<(Name, u64)> = answers.iter().map(|(name, answer)| (name.clone(), answer.version)).collect();
@@ -74,7 +74,7 @@ impl ProblemRecorder {
         let now = now(core);
         observed.failing_disks = self.disks.update(&observed, now.moment);
         let has_quorum = observed.no_quorum.is_none();
-        let leads = has_quorum && core.leads();
+        let leads = has_quorum && core.consensus.leads();
         if leads && !was_leading {
             self.list.merge(core.state.read().stored_problems().values(), now);
         }
@@ -83,7 +83,7 @@ impl ProblemRecorder {
         let profile_states = leads.then(|| profile_states(&core.state.read(), &observed, &problems));
         let snapshot = next_snapshot(core, &before, problems, has_quorum);
         {
-            let mut current = core.monitor.current.lock();
+            let mut current = core.reports.monitor.current.lock();
             // The leader's list has arrived meanwhile.
             if !leads && current.snapshot.version != before.version {
                 return;
@@ -122,7 +122,7 @@ impl ProblemRecorder {
         let now = now(core);
         let batch = self.list.take_unstored(core.state.read().stored_problems(), now);
         if !batch.is_empty() {
-            _ = timeout(INTERVAL, core.propose_when_all_can_read(Operation::RecordProblems(batch))).await;
+            _ = timeout(INTERVAL, core.consensus.propose_when_all_can_read(Operation::RecordProblems(batch))).await;
         }
     }
 }
@@ -135,12 +135,12 @@ async fn end_outdated_records(core: &Core, observed: &Observed, problems: &Probl
         spread.into_iter().map(|problem| Operation::AcknowledgeProblem { problem: problem.into(), withdraw: true });
     let reached = tasks::reached_late(&core.state.read(), observed);
     let successes = (!reached.is_empty()).then_some(Operation::ChangeTask(TaskChange::GoalsReached(reached)));
-    let proposals = withdrawals.chain(successes).map(|operation| core.propose_when_all_can_read(operation));
+    let proposals = withdrawals.chain(successes).map(|operation| core.consensus.propose_when_all_can_read(operation));
     _ = timeout(INTERVAL, join_all(proposals)).await;
 }
 
 fn now(core: &Core) -> Now {
-    Now { moment: clock::now(), wall: core.cluster_time() }
+    Now { moment: clock::now(), wall: core.consensus.cluster_time() }
 }
 
 fn next_snapshot(core: &Core, before: &Arc<Snapshot>, problems: Problems, has_quorum: bool) -> Arc<Snapshot> {

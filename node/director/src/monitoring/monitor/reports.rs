@@ -5,26 +5,19 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use serde::{Deserialize, Serialize};
-use twinrail_datapath::Machine;
-use twinrail_datapath::{RefusedClaim, monotonic_ns};
-use twinrail_proto::domain::{AdapterId, ClusterProblem, Name, PathGrades, Profile, Rail, Vhba};
+use twinrail_datapath::{Machine, RefusedClaim, monotonic_ns};
+use twinrail_proto::domain::{AdapterId, ClusterProblem, Name, PathGrades, Profile, Rail};
 use twinrail_proto::grpc::convert::read_path_grades;
-use twinrail_proto::grpc::internal::v1::Lun;
 use twinrail_proto::grpc::internal::v1::monitor_service_client::MonitorServiceClient;
-use twinrail_proto::grpc::v1::{ApplicationState, ApplicationStatus, Reason, StepState};
-use twinrail_raft_store::state::{State, Versioned};
+use twinrail_proto::grpc::v1::Reason;
+use twinrail_raft_store::state::State;
+use twinrail_status::observed::{Cause, Claim, ServerReport, Session, Verdict};
 
 use crate::cluster::calls::cluster::Cluster;
 use crate::cluster::core::Core;
 use crate::raft::{MAX_MESSAGE, decode, encode};
-use crate::reports::agents::VhbaReport;
+use crate::reports::handle::Reports;
 use crate::reports::problems::Snapshot;
-use crate::reports::profiles::missing_luns;
-use crate::serving::servers::lun_rules::write_refusal;
-use twinrail_status::observed::{
-    Application, Cause, Claim, DiskCounters, ProfileReport, ServerReport, Session, Verdict,
-};
-use twinrail_status::profiles::network_of;
 
 /// A director answers from memory.
 const TIMEOUT: Duration = Duration::from_secs(1);
@@ -91,10 +84,10 @@ pub fn answer(cluster: &Cluster, servers: &BTreeSet<Name>) -> Answer {
     let is_setting =
         |cause: &Cause| matches!(cause.reason(), Reason::TimingOverridden | Reason::OldNameInConfiguration);
     let settings = cluster.own_problems().into_iter().map(Cause::from).filter(is_setting);
-    let webhook = core.monitor.webhook_error.lock().clone().map(|text| Cause::new(Reason::WebhookFailed, text));
-    let backup = core.monitor.backup_error.lock().clone().map(|text| Cause::new(Reason::BackupFailed, text));
-    let graces = cluster.graces_left(&cluster.local_state());
-    let restricted = core.monitor.restricted.lock().clone();
+    let webhook = core.reports.monitor.webhook_error.lock().clone().map(|text| Cause::new(Reason::WebhookFailed, text));
+    let backup = core.reports.monitor.backup_error.lock().clone().map(|text| Cause::new(Reason::BackupFailed, text));
+    let graces = cluster.core().reports.graces_left(&cluster.local_state());
+    let restricted = core.reports.monitor.restricted.lock().clone();
     Answer {
         servers: server_reports(cluster, servers),
         graces,
@@ -103,7 +96,7 @@ pub fn answer(cluster: &Cluster, servers: &BTreeSet<Name>) -> Answer {
         restricted,
         claims: recent_claims(core),
         problems: settings.chain(webhook).chain(backup).chain(san_warnings(core)).collect(),
-        version: core.monitor.snapshot().version,
+        version: core.reports.monitor.snapshot().version,
         no_quorum: None,
     }
 }
@@ -140,18 +133,24 @@ fn sessions(core: &Core) -> BTreeMap<AdapterId, Session> {
 /// does not delay a failover.
 pub fn server_reports(cluster: &Cluster, servers: &BTreeSet<Name>) -> BTreeMap<Name, ServerReport> {
     let core = cluster.core();
-    let attached = servers.iter().filter(|name| core.hears(name) && core.agents.attached(name));
-    attached.filter_map(|name| Some((name.clone(), server_report(cluster, &cluster.local_state(), name)?))).collect()
+    let attached = servers.iter().filter(|name| core.reports.hears(name) && core.reports.agents.attached(name));
+    attached
+        .filter_map(|name| Some((name.clone(), server_report(&core.reports, &cluster.local_state(), name)?)))
+        .collect()
 }
 
-fn server_report(cluster: &Cluster, state: &State, name: &Name) -> Option<ServerReport> {
-    let problems = cluster.server_problems(&state.servers().get(name)?.value).into_iter();
-    let report = |profile: &Profile| profile_report(cluster, state, &state.profiles()[&profile.name], name);
+fn server_report(reports: &Reports, state: &State, name: &Name) -> Option<ServerReport> {
+    let problems = reports.server_problems(&state.servers().get(name)?.value).into_iter();
+    let report = |profile: &Profile| {
+        let revision = state.profiles()[&profile.name].modified;
+        let application = reports.application_status(state, profile, revision);
+        reports.profile_report(state, (profile, revision), name, application.as_ref())
+    };
     // The leader finds the culprit by comparing the paths of all machines.
     let is_of_paths = |reason| matches!(reason, Reason::PathDown | Reason::PathDegraded);
-    let paths = cluster.paths_of(name);
+    let paths = reports.paths_of(name);
     let grades = |(director, rail, _): &(Name, Rail, bool)| {
-        let quality = cluster.core().agents.path_quality(name, director, *rail)?;
+        let quality = reports.agents.path_quality(name, director, *rail)?;
         Some((director.clone(), *rail, read_path_grades(&quality)))
     };
     Some(ServerReport {
@@ -160,76 +159,4 @@ fn server_report(cluster: &Cluster, state: &State, name: &Name) -> Option<Server
         paths,
         profiles: state.profiles_on(name).map(|profile| (profile.name.clone(), report(profile))).collect(),
     })
-}
-
-fn profile_report(cluster: &Cluster, state: &State, found: &Versioned<Profile>, server: &Name) -> ProfileReport {
-    let profile = &found.value;
-    let mut report = ProfileReport { revision: found.modified, ..ProfileReport::default() };
-    for adapter in profile.adapters() {
-        let home = adapter.home.director.as_ref();
-        let stand_in = cluster.director_in_use(server, adapter.id).filter(|director| Some(director) != home);
-        let director = stand_in.as_ref().filter(|_| !cluster.has_quorum_lease()).or(home);
-        let has_home = director.is_some_and(|director| !cluster.is_no_home(director, &network_of(&adapter)));
-        report.stand_ins.extend(stand_in.map(|director| (adapter.id, director)));
-        let fault = cluster.device_fault(server, adapter.id, has_home);
-        report.faults.extend(fault.map(|(_, problem)| (adapter.id, problem.into())));
-    }
-    for vhba in profile.vhbas.values() {
-        if let Some(seen) = cluster.vhba(server, vhba.id) {
-            add_disks(&mut report, vhba, &seen);
-            let refusal = |lun: &Lun| {
-                let cause = write_refusal(state, profile, vhba.id, lun)?;
-                Some(Cause::new(
-                    Reason::DiskHasWriter,
-                    format!("writes to LUN {} of {} fail: {cause}", lun.lun, vhba.name),
-                ))
-            };
-            report.warnings.extend(seen.luns.iter().filter_map(refusal));
-        }
-    }
-    if let Some(status) = cluster.application_status(state, found) {
-        report.application = application(profile, &status);
-        report.warnings.extend(status.warnings.into_iter().map(Cause::from));
-    }
-    report
-}
-
-fn add_disks(report: &mut ProfileReport, vhba: &Vhba, VhbaReport { luns, path }: &VhbaReport) {
-    let failing_lun = path.failing_luns.first().copied();
-    let has_refused = luns.iter().any(|lun| lun.was_refused);
-    let counters = DiskCounters { completed: path.commands, errors: path.errors, failing_lun, has_refused };
-    report.disks.insert(vhba.id, counters);
-    let mask = vhba.luns.mask.iter().map(|lun| lun.get().into());
-    if let Some(text) = missing_luns(&vhba.wwpn, mask, |number| luns.iter().any(|lun| lun.lun == number)) {
-        report.faults.entry(vhba.id).or_insert(Cause::new(Reason::LunMissing, text));
-    }
-    // An array's controller appears as a LUN without a size.
-    let is_disk = |lun: &&Lun| lun.octets > 0 || lun.reason() == Reason::VolumeChanged;
-    for lun in luns.iter().filter(is_disk).filter(|lun| !lun.problem.is_empty()) {
-        let text = format!("LUN {} of {}: {}", lun.lun, vhba.name, lun.problem);
-        match lun.reason() {
-            reason @ (Reason::LunMissing | Reason::VolumeChanged | Reason::ClaimPending) => {
-                _ = report.faults.entry(vhba.id).or_insert(Cause::new(reason, text))
-            }
-            _ => report.warnings.push(Cause::new(Reason::LunUnusable, text)),
-        }
-    }
-}
-
-fn application(profile: &Profile, status: &ApplicationStatus) -> Application {
-    let step_in = |state| status.steps.iter().find(|step| step.state() == state);
-    let step = step_in(StepState::Failed).or(step_in(StepState::InProgress)).or(status.steps.last());
-    let step = step.cloned().unwrap_or_default();
-    match status.state() {
-        ApplicationState::Unspecified => Application::Unreported,
-        ApplicationState::Running => Application::Ready,
-        ApplicationState::Stopped if profile.is_stopped() => Application::Ready,
-        ApplicationState::Failed => Application::Failed {
-            cause: step.problem.unwrap_or_default().into(),
-            gave_up: status.recovery_problem.clone().map(Cause::from),
-        },
-        ApplicationState::Starting | ApplicationState::Stopping | ApplicationState::Stopped => {
-            Application::Busy { step: step.name, waits_for: step.problem.map(Cause::from) }
-        }
-    }
 }

@@ -24,10 +24,10 @@ pub struct MonitorEndpoint {
 impl MonitorService for MonitorEndpoint {
     async fn observe(&self, request: Request<Payload>) -> Result<Response<Payload>, Status> {
         let Question { servers, version, snapshot } = decode("a request for observations", request.get_ref())?;
-        let leader = self.core.leader();
+        let leader = self.core.consensus.leader();
         let mut no_quorum = None;
         {
-            let mut current = self.core.monitor.current.lock();
+            let mut current = self.core.reports.monitor.current.lock();
             let snapshot = snapshot.map_or_else(|| current.snapshot.clone(), Arc::new);
             if version == Some(snapshot.version) && snapshot.computed_by == leader {
                 no_quorum = current.snapshot.problems.no_quorum().filter(|_| current.received.is_none()).cloned();

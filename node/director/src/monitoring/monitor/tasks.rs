@@ -29,13 +29,13 @@ pub async fn follow_tasks(core: SharedCore) {
     loop {
         ticks.tick().await;
         let before = std::mem::take(&mut waiting);
-        if !core.leads() || core.control.lease_left().is_none() {
+        if !core.consensus.leads() || core.control.lease_left().is_none() {
             continue;
         }
         let now = clock::now();
         let since = |id| before.get(&id).copied().unwrap_or(now);
         let mut results = Vec::new();
-        for (id, progress) in cluster.task_progress(|id| now.since(since(id))).await {
+        for (id, progress) in task_progress(&cluster, |id| now.since(since(id))).await {
             match progress {
                 Progress::Unfinished(..) => waiting.extend(progress.can_time_out().then(|| (id, since(id)))),
                 Progress::Succeeded => results.push((id, None)),
@@ -44,71 +44,76 @@ pub async fn follow_tasks(core: SharedCore) {
         }
         if !results.is_empty() {
             results.truncate(FINISH_AT_ONCE);
-            core.propose_when_all_can_read(Operation::ChangeTask(TaskChange::Finish(results))).await;
+            core.consensus.propose_when_all_can_read(Operation::ChangeTask(TaskChange::Finish(results))).await;
         }
     }
 }
 
-/// The caller must not hold the state.
-impl Cluster {
-    /// The progress of all unfinished tasks.
-    pub(crate) async fn task_progress(&self, waited: impl Fn(Revision) -> Duration) -> BTreeMap<Revision, Progress> {
-        let servers = {
-            let state = self.local_state();
-            let profiles = state.unfinished_tasks().filter_map(|(_, task)| state.profiles().get(task.goal.profile()?));
-            profiles.filter_map(|profile| Some(profile.value.binding.as_ref()?.server.clone())).collect()
-        };
-        let reports = self.reports_on(servers).await;
-        let leader = self.core().leader();
-        let state = self.local_state();
-        let progress = |id, goal: &Goal| match goal {
-            Goal::Deploy { profile, .. } | Goal::Undeploy { profile } | Goal::Move { profile, .. } => {
-                let found = state.profiles().get(profile)?;
-                Some(self.explained(profile, of_profile(goal, &found.value, report_of(&reports, found), waited(id))))
-            }
-            Goal::Evacuate { .. } | Goal::Refill { .. } => {
-                let left = state.parts_of(id).filter(|part| part.end.is_none()).count();
-                Some(Progress::Unfinished(format!("moving profiles, {left} left"), None))
-            }
-            Goal::Drain { director } => Some(match adapters_at(&state, director).count() {
-                0 if leader.as_ref().is_some_and(|leader| leader != director) => Progress::Succeeded,
-                0 => Progress::Unfinished("waiting for another director to become the leader".to_owned(), None),
-                left => Progress::Unfinished(format!("draining, {left} left"), None),
-            }),
-            Goal::Upgrade(upgrade) => Some(Progress::Unfinished(upgrade.progress(), None)),
-        };
-        state.unfinished_tasks().filter_map(|(id, task)| Some((id, progress(id, &task.goal)?))).collect()
-    }
-
-    async fn reports_on(&self, servers: BTreeSet<Name>) -> BTreeMap<Name, ServerReport> {
-        let reports = server_reports(self, &servers);
-        if reports.len() == servers.len() {
-            return reports;
+/// The progress of all unfinished tasks.
+pub(crate) async fn task_progress(
+    cluster: &Cluster,
+    waited: impl Fn(Revision) -> Duration,
+) -> BTreeMap<Revision, Progress> {
+    let servers = {
+        let state = cluster.local_state();
+        let profiles = state.unfinished_tasks().filter_map(|(_, task)| state.profiles().get(task.goal.profile()?));
+        profiles.filter_map(|profile| Some(profile.value.binding.as_ref()?.server.clone())).collect()
+    };
+    let reports = reports_on(cluster, servers).await;
+    let leader = cluster.core().consensus.leader();
+    let state = cluster.local_state();
+    let progress = |id, goal: &Goal| match goal {
+        Goal::Deploy { profile, .. } | Goal::Undeploy { profile } | Goal::Move { profile, .. } => {
+            let found = state.profiles().get(profile)?;
+            Some(explained(cluster, profile, of_profile(goal, &found.value, report_of(&reports, found), waited(id))))
         }
-        collect(self, servers, None).await.into_values().flat_map(|answer| answer.servers).collect()
-    }
-
-    /// Replaces a symptom by its cause from the list of problems, such as the array's reason for refusing a login.
-    fn explained(&self, profile: &Name, mut progress: Progress) -> Progress {
-        if let Progress::Unfinished(_, cause @ None) = &mut progress {
-            *cause =
-                self.outage_of(profile).filter(|outage| outage.reason() == Reason::WaitingForGrace).map(Cause::from);
+        Goal::Evacuate { .. } | Goal::Refill { .. } => {
+            let left = state.parts_of(id).filter(|part| part.end.is_none()).count();
+            Some(Progress::Unfinished(format!("moving profiles, {left} left"), None))
         }
-        if let Progress::Unfinished(_, Some(cause)) | Progress::Failed(cause) = &mut progress
-            && matches!(cause.reason(), Reason::HomeNotReady | Reason::NoHome | Reason::AgentNotAttached)
-            && let Some(outage) = self.outage_of(profile).filter(|outage| outage.reason() != Reason::ProfileUnavailable)
-        {
-            *cause = outage.into();
-        }
-        progress
-    }
+        Goal::Drain { director } => Some(match adapters_at(&state, director).count() {
+            0 if leader.as_ref().is_some_and(|leader| leader != director) => Progress::Succeeded,
+            0 => Progress::Unfinished("waiting for another director to become the leader".to_owned(), None),
+            left => Progress::Unfinished(format!("draining, {left} left"), None),
+        }),
+        Goal::Upgrade(upgrade) => Some(Progress::Unfinished(upgrade.progress(), None)),
+    };
+    state.unfinished_tasks().filter_map(|(id, task)| Some((id, progress(id, &task.goal)?))).collect()
+}
 
-    /// Why a drain cannot complete now.
-    pub(crate) fn drain_obstacle(&self, director: &Name) -> Option<Cause> {
-        let staying = staying_adapters(self.core(), director).len();
-        let text = format!("no other director can serve {staying} of the adapters of director {director}");
-        (staying > 0).then(|| Cause::new(Reason::AdapterStays, text))
+async fn reports_on(cluster: &Cluster, servers: BTreeSet<Name>) -> BTreeMap<Name, ServerReport> {
+    let reports = server_reports(cluster, &servers);
+    if reports.len() == servers.len() {
+        return reports;
     }
+    collect(cluster, servers, None).await.into_values().flat_map(|answer| answer.servers).collect()
+}
+
+/// Replaces a symptom by its cause from the list of problems, such as the array's reason for refusing a login.
+fn explained(cluster: &Cluster, profile: &Name, mut progress: Progress) -> Progress {
+    if let Progress::Unfinished(_, cause @ None) = &mut progress {
+        *cause = cluster
+            .core()
+            .reports
+            .outage_of(profile)
+            .filter(|outage| outage.reason() == Reason::WaitingForGrace)
+            .map(Cause::from);
+    }
+    if let Progress::Unfinished(_, Some(cause)) | Progress::Failed(cause) = &mut progress
+        && matches!(cause.reason(), Reason::HomeNotReady | Reason::NoHome | Reason::AgentNotAttached)
+        && let Some(outage) =
+            cluster.core().reports.outage_of(profile).filter(|outage| outage.reason() != Reason::ProfileUnavailable)
+    {
+        *cause = outage.into();
+    }
+    progress
+}
+
+/// Why a drain cannot complete now.
+pub(crate) fn drain_obstacle(cluster: &Cluster, director: &Name) -> Option<Cause> {
+    let staying = staying_adapters(cluster.core(), director).len();
+    let text = format!("no other director can serve {staying} of the adapters of director {director}");
+    (staying > 0).then(|| Cause::new(Reason::AdapterStays, text))
 }
 
 /// The resource names of the adapters whose home is this director.

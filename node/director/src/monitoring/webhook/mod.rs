@@ -45,9 +45,11 @@ async fn observe(core: &Core, outbox: &Mutex<Outbox>) {
         for event in receipts.take(&core.state.read()).into_iter().filter_map(Event::of_receipt) {
             outbox.push(event, now.moment);
         }
-        let list = core.monitor.list(&core.state.read(), true);
-        outbox.observe(&list, core.monitor.is_leading(), now);
-        core.monitor.set_webhook_error(outbox.problem(now.moment).map(|cause| format!("the webhook failed: {cause}")));
+        let list = core.reports.monitor.list(&core.state.read(), true);
+        outbox.observe(&list, core.reports.monitor.is_leading(), now);
+        core.reports
+            .monitor
+            .set_webhook_error(outbox.problem(now.moment).map(|cause| format!("the webhook failed: {cause}")));
         let dropped = outbox.take_dropped();
         if dropped > 0 {
             tracing::warn!(dropped, "the webhook's queue is full: dropped the oldest events");

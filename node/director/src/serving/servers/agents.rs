@@ -30,11 +30,11 @@ use super::renewal::{Renewal, has_same_keys};
 use super::repair::observations;
 use super::reported::settle_bindings;
 use crate::cluster::calls::cluster::Cluster;
-use crate::cluster::calls::convert::server_paths;
 use crate::cluster::core::{Core, SharedCore};
 use crate::machine::access::caller::{Caller, Certified};
 use crate::machine::access::security::Refusal;
 use crate::raft::calls::CallError;
+use crate::reports::agents::server_paths;
 use crate::reports::clones::{ClaimError, known_elsewhere};
 use crate::serving::grace::read_consent;
 
@@ -84,14 +84,14 @@ impl AgentEndpoint {
     /// that it is told here. If no cluster is founded yet, the server waits: otherwise it would join the new one.
     async fn check_bootstrap(&self, server: &Name, request: &AttachRequest) -> Result<(), Status> {
         let (theirs, remembers) = (request.founded, request.founded.max(request.remembers) != 0);
-        let note = || self.core.remembering.note(server, remembers, clock::now());
-        if !self.core.founded() {
+        let note = || self.core.reports.remembering.note(server, remembers, clock::now());
+        if !self.core.consensus.founded() {
             note();
         }
         if theirs == 0 {
             return Ok(());
         }
-        let founded = tokio::time::timeout(REGISTER_TIMEOUT, self.core.founded_at()).await;
+        let founded = tokio::time::timeout(REGISTER_TIMEOUT, self.core.consensus.founded_at()).await;
         let Ok(ours) = founded else {
             note();
             return Err(Status::unavailable("this director is not a member of a cluster yet"));
@@ -123,7 +123,7 @@ impl AgentEndpoint {
         let (cluster, deadline) = (Cluster::new(self.core.clone()), Instant::now() + REGISTER_TIMEOUT);
         let done = cluster.apply(operation, format!("server {called}"), deadline).await;
         let done = done.map_err(|error| self.refusal(error))?;
-        self.core.applied(done.revision).await;
+        self.core.consensus.applied(done.revision).await;
         let server = machine.server(&self.core.state.read());
         server.ok_or_else(|| Status::unavailable("the server was modified concurrently; attach again"))
     }
@@ -133,7 +133,7 @@ impl AgentEndpoint {
         match error {
             CallError::Rejected(_) => Status::failed_precondition(message),
             CallError::Claim(ClaimError::Copy { server, here, .. }) => {
-                if self.core.claims.refused(&server, here) {
+                if self.core.reports.claims.refused(&server, here) {
                     tracing::warn!(%server, problem = message, "rejected a clone of a server");
                 }
                 Status::already_exists(message)
@@ -197,13 +197,13 @@ impl AgentService for AgentEndpoint {
         if let Some(caller) = caller.certified() {
             self.readmit(&caller.certificate);
         }
-        self.core.claims.settled(&server, machine.rails);
+        self.core.reports.claims.settled(&server, machine.rails);
         lay_to_rest(&self.core, &server, &attach.has).await?;
         settle_bindings(&self.core, &server, &attach.has).await?;
         let (sender, receiver) = mpsc::channel(OUTGOING);
-        let (session, wake) = self.core.agents.attach(&server, sender.downgrade());
-        self.core.agents.on_version(&server, session, &attach.version);
-        self.core.agents.on_defined(&server, session, &attach.applications);
+        let (session, wake) = self.core.reports.agents.attach(&server, sender.downgrade());
+        self.core.reports.agents.on_version(&server, session, &attach.version);
+        self.core.reports.agents.on_defined(&server, session, &attach.applications);
         tracing::info!(%server, session, "an agent attached");
         let boot = Some(attach.boot).filter(|boot| *boot != 0).map(Boot);
         let core = self.core.clone();
@@ -254,7 +254,7 @@ async fn push(
         let mut message = super::assignment::assignment(&core, &server);
         if let Some(renewal) = &mut renewal {
             renewal.add_to(&mut message, core.state.read().ca_rotation());
-            core.agents.on_certificate(&server, session, renewal.certificate_ends());
+            core.reports.agents.on_certificate(&server, session, renewal.certificate_ends());
         }
         let same = last.as_ref().is_some_and(|last| {
             last.profiles == message.profiles
@@ -289,7 +289,7 @@ async fn listen(
             // `push` cannot end the session while the agent reads nothing.
             _ if machine.server(&core.state.read()).as_ref() != Some(server) => {}
             Message::Paths(report) => {
-                core.agents.on_paths(server, session, &report);
+                core.reports.agents.on_paths(server, session, &report);
                 send(AgentEvent::Paths(server_paths(&report))).await;
             }
             Message::Released(Released { profile, revision }) => {
@@ -300,7 +300,7 @@ async fn listen(
                 let guests = report.prepared.iter().filter(|guest| guest.resumed);
                 let resumed: BTreeSet<Revision> = guests.map(|guest| Revision(guest.bound_since)).collect();
                 let applications = observations(&report.applications, server);
-                core.agents.on_devices(server, session, report);
+                core.reports.agents.on_devices(server, session, report);
                 claims_changed.notify_one();
                 notify_targets(core, server);
                 if applications != known_applications {
@@ -322,7 +322,7 @@ async fn listen(
                 let consent = read_consent(grant);
                 core.control.send(Event::Consented { server: server.clone(), session, consent }).await;
             }
-            Message::Inspected(result) => core.agents.on_inspected(server, session, result),
+            Message::Inspected(result) => core.reports.agents.on_inspected(server, session, result),
             Message::Attach(_) => break,
         }
     }
@@ -335,6 +335,6 @@ fn grant_permits(core: &Core, server: &Name, asked_at: u64) -> Option<PermitGran
 }
 
 async fn detach(core: &Core, server: &Name, session: u64) {
-    core.agents.detach(server, session);
+    core.reports.agents.detach(server, session);
     core.control.send(Event::Agent { server: server.clone(), session, event: AgentEvent::Detached }).await;
 }

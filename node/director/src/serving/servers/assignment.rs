@@ -5,12 +5,13 @@ use twinrail_failover::permit;
 use twinrail_proto::domain::{AdapterId, Binding, BindingPhase, Mount, Name, Profile, Timing, Vhba, VlanMode, Vnic};
 use twinrail_proto::grpc::convert::{write_lun_numbers, write_lun_rules};
 use twinrail_proto::grpc::internal::v1::{
-    self as wire, AssignedMount, AssignedProfile, AssignedVhba, AssignedVnic, DirectorMessage, DirectorPeer,
+    self as wire, AssignedMount, AssignedProfile, AssignedVhba, AssignedVnic, DirectorMessage,
 };
 use twinrail_raft_store::state::{Link, State};
 
 use super::{disk_claims, lun_rules};
 use crate::cluster::core::Core;
+use crate::cluster::trust::enrol::director_peers;
 use crate::serving::table::adapter_qos;
 
 /// Limits on what one server can add to the assignment of another, for each vHBA. Real reports are within them.
@@ -36,16 +37,6 @@ pub fn assignment(core: &Core, server: &Name) -> DirectorMessage {
     }
 }
 
-pub fn director_peers(state: &State) -> Vec<DirectorPeer> {
-    let directors = state.directors().values().map(|it| DirectorPeer {
-        name: it.value.name.to_string(),
-        rail_a: it.value.rails.a.to_string(),
-        rail_b: it.value.rails.b.to_string(),
-        id: it.value.id.0,
-    });
-    directors.collect()
-}
-
 fn qos(state: &State, server: &Name) -> wire::AssignedQos {
     let write = |(AdapterId(id), AdapterQos { min_mbps, max_mbps, burst_kib, priority })| {
         (id, wire::assigned_qos::Policy { min_mbps, max_mbps, burst_kib, priority: priority.into() })
@@ -62,7 +53,7 @@ fn timing(timing: Timing) -> wire::Timing {
 
 fn profile(core: &Core, state: &State, profile: &Profile) -> AssignedProfile {
     let releasing = profile.binding.as_ref().is_some_and(|it| matches!(it.phase, BindingPhase::Releasing { .. }));
-    let dependency = |name: &Name| (name.to_string(), core.agents.running_dependencies.lock().contains(name));
+    let dependency = |name: &Name| (name.to_string(), core.reports.agents.running_dependencies.lock().contains(name));
     let request = disk_claims::request(core, state, profile).unwrap_or_default();
     let with_rules = |assigned: AssignedVhba| {
         let rules = lun_rules::assigned(state, profile, AdapterId(assigned.adapter), &request.refused_luns);
@@ -98,7 +89,8 @@ fn prepared(core: &Core, state: &State, found: &Profile) -> AssignedProfile {
     assigned.vnics.iter_mut().for_each(|it| (it.home, it.successors, it.carrying) = Default::default());
     for vhba in &mut assigned.vhbas {
         (vhba.home, vhba.successors, vhba.carrying) = Default::default();
-        let report = found.binding.as_ref().and_then(|it| core.agents.vhba(&it.server, AdapterId(vhba.adapter)));
+        let report =
+            found.binding.as_ref().and_then(|it| core.reports.agents.vhba(&it.server, AdapterId(vhba.adapter)));
         let luns = report.unwrap_or_default().luns.into_iter().take(MAX_LUNS).map(|it| (it.lun, it.description));
         vhba.source_luns = luns.filter(|(_, text)| (1..=MAX_DESCRIPTION).contains(&text.len())).collect();
     }

@@ -3,6 +3,7 @@
 //! Nothing here is committed, so it also works in a quorum grace.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::time::Duration;
 
 use twinrail_common::clock;
@@ -10,22 +11,23 @@ use twinrail_proto::domain::{BindingPhase, Name, Profile};
 use twinrail_proto::grpc::internal::v1::ApplicationReport;
 use twinrail_proto::grpc::v1::{ApplicationState, Reason};
 use twinrail_raft_store::state::State;
+use twinrail_raft_store::store::StateView;
+use twinrail_status::verdict::Device;
 
-use crate::cluster::core::{Core, SharedCore};
-use crate::reports::agents::DeviceState;
+use crate::reports::handle::Reports;
 
 /// It adds to the time that each link of a chain takes to start.
 const CHECK_EVERY: Duration = Duration::from_millis(250);
 
 /// Whether the profile runs on a server that this director hears. Without an application, its devices count.
-pub fn is_running(core: &Core, state: &State, name: &Name) -> bool {
+pub fn is_running(reports: &Reports, state: &State, name: &Name) -> bool {
     let Some(profile) = state.profiles().get(name).map(|stored| &stored.value) else { return false };
     let binding = profile.binding.as_ref().filter(|binding| binding.phase == BindingPhase::Active);
-    let Some(binding) = binding.filter(|binding| core.hears(&binding.server)) else { return false };
+    let Some(binding) = binding.filter(|binding| reports.hears(&binding.server)) else { return false };
     if !profile.has_application() {
-        return profile.adapters().all(|adapter| core.agents.device(&binding.server, adapter.id) == DeviceState::Up);
+        return profile.adapters().all(|adapter| reports.agents.device(&binding.server, adapter.id) == Device::Up);
     }
-    let report = core.agents.application(&binding.server, profile.name_there());
+    let report = reports.agents.application(&binding.server, profile.name_there());
     report.is_some_and(|report| report.revision >= binding.since.unwrap_or_default().0 && works(&report))
 }
 
@@ -44,24 +46,24 @@ pub fn dependents<'a>(state: &'a State, name: &'a Name) -> impl Iterator<Item = 
 }
 
 /// Sends a new assignment to a server whenever a dependency of one of its profiles starts or stops running.
-pub(crate) async fn follow_dependencies(core: SharedCore) {
+pub(crate) async fn follow_dependencies(reports: Arc<Reports>, state: StateView) {
     let mut ticks = clock::every(CHECK_EVERY);
     let mut scanned = None;
     let mut needed_on = BTreeMap::new();
     loop {
         ticks.tick().await;
         let running: BTreeSet<Name> = {
-            let state = core.state.read();
+            let state = state.read();
             if scanned.replace(state.revision()) != Some(state.revision()) {
                 needed_on = servers_by_dependency(&state);
             }
-            needed_on.keys().filter(|name| is_running(&core, &state, name)).cloned().collect()
+            needed_on.keys().filter(|name| is_running(&reports, &state, name)).cloned().collect()
         };
-        let before = std::mem::replace(&mut *core.agents.running_dependencies.lock(), running.clone());
+        let before = std::mem::replace(&mut *reports.agents.running_dependencies.lock(), running.clone());
         let outdated = running.symmetric_difference(&before).filter_map(|name| needed_on.get(name));
         let outdated: BTreeSet<Name> = outdated.flatten().cloned().collect();
         if !outdated.is_empty() {
-            core.agents.notify(Some(&outdated));
+            reports.agents.notify(Some(&outdated));
         }
     }
 }

@@ -41,19 +41,19 @@ pub(super) async fn follow_claims(cluster: &Cluster, server: &Name, reported: &N
     loop {
         reported.notified().await;
         while !requests(core, server).is_empty() {
-            core.agents.notify(Some(&[server.clone()].into()));
-            if !core.leads() {
+            core.reports.agents.notify(Some(&[server.clone()].into()));
+            if !core.consensus.leads() {
                 sleep(FOLLOWER_PAUSE).await;
             }
             for operation in requests(core, server).into_iter().filter_map(|request| request.operation) {
                 let deadline = Instant::now() + REGISTER_TIMEOUT;
                 if let Ok(applied) = cluster.apply(operation, format!("server {server}"), deadline).await {
-                    core.applied(applied.revision).await;
+                    core.consensus.applied(applied.revision).await;
                 }
             }
             _ = timeout(RETRY, reported.notified()).await;
             // A refusal that has ended must leave the assignment.
-            core.agents.notify(Some(&[server.clone()].into()));
+            core.reports.agents.notify(Some(&[server.clone()].into()));
         }
     }
 }
@@ -78,7 +78,7 @@ pub(super) fn request(core: &Core, state: &State, profile: &Profile) -> Option<R
     let binding = profile.binding.as_ref().filter(|binding| binding.phase == BindingPhase::Active)?;
     let revision = state.profiles().get(&profile.name)?.modified;
     // Only a report on the profile's current revision counts, so that an old report cannot drop a claim that is in use.
-    let report = core.agents.application(&binding.server, profile.name_there());
+    let report = core.reports.agents.application(&binding.server, profile.name_there());
     let report = report.filter(|report| report.revision == revision.0).unwrap_or_default();
     let committed = &binding.claims;
     let is_running = report.status.is_some_and(|status| status.state() == ApplicationState::Running);

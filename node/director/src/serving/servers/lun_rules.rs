@@ -1,11 +1,11 @@
 //! The LUNs that servers report, and the rules that their assignments give them.
 
 use twinrail_control::writers::{SeenLun, SeenLuns};
-use twinrail_proto::domain::{AdapterId, FoundLun, LunRule, LunRules, MAX_LUNS, Profile};
+use twinrail_proto::domain::volume_name;
+use twinrail_proto::domain::{AdapterId, FoundLun, LunRule, LunRules, Profile};
 use twinrail_proto::grpc::internal::v1::Lun;
 use twinrail_proto::grpc::v1::Reason;
-use twinrail_raft_store::state::{LunRefusal, State, Vocabulary};
-use twinrail_storage::disks::volume_name;
+use twinrail_raft_store::state::{State, Vocabulary};
 
 use crate::cluster::core::Core;
 
@@ -13,7 +13,7 @@ use crate::cluster::core::Core;
 pub fn seen_luns(core: &Core, profile: &Profile) -> SeenLuns {
     let Some(binding) = &profile.binding else { return SeenLuns::new() };
     let of_vhba = |adapter: AdapterId| {
-        let report = core.agents.vhba(&binding.server, adapter)?;
+        let report = core.reports.agents.vhba(&binding.server, adapter)?;
         let disks = report.luns.iter().filter(|lun| lun.octets > 0).map(|lun| (lun.lun, seen_lun(lun)));
         (report.path.bound_since == binding.since.unwrap_or_default().0).then(|| (adapter, disks.collect()))
     };
@@ -26,20 +26,6 @@ fn seen_lun(lun: &Lun) -> SeenLun {
         is_absent: matches!(lun.reason(), Reason::LunMissing | Reason::VolumeChanged),
         awaits_claim: lun.awaits_claim,
         has_key: lun.has_key,
-    }
-}
-
-pub fn found_lun(adapter: AdapterId, lun: &Lun) -> FoundLun {
-    FoundLun { adapter, lun: lun.lun, volume: volume_name(&lun.identity, &lun.fingerprint), is_shared: lun.has_key }
-}
-
-/// Why a LUN has refused writes, if the cause still exists.
-pub fn write_refusal(state: &State, profile: &Profile, adapter: AdapterId, lun: &Lun) -> Option<String> {
-    let found = lun.was_refused.then(|| found_lun(adapter, lun))?;
-    match state.check_lun_claim(profile, &found).err()? {
-        LunRefusal::Writer(writer) => Some(format!("profile {} writes to the same disk", writer.name)),
-        LunRefusal::TooMany => Some(format!("the vHBA has records of {MAX_LUNS} other LUNs; hide some with `--luns`")),
-        LunRefusal::OtherVolume => None,
     }
 }
 

@@ -42,7 +42,7 @@ pub async fn settle_bindings(core: &SharedCore, server: &Name, has: &[HeldAdapte
                 if let Operation::KeepBinding { profile, .. } = &operation {
                     tracing::warn!(%profile, %server, "the restored state is outdated: the profile stays where it runs");
                 }
-                _ = tokio::time::timeout_at(deadline, core.applied(applied.revision)).await;
+                _ = tokio::time::timeout_at(deadline, core.consensus.applied(applied.revision)).await;
             }
             Err(CallError::Rejected(error)) => {
                 tracing::warn!(%server, %error, "a profile cannot stay on the server that reports it");

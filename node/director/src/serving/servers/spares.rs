@@ -5,35 +5,20 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use twinrail_control::{Event, LostServers};
-use twinrail_failover::spares::{Agents, Coverage};
+use twinrail_failover::spares::Coverage;
 use twinrail_proto::domain::{AdapterId, Name};
 use twinrail_raft_store::state::{MoveStep, Operation, State};
 
-use crate::cluster::calls::cluster::Cluster;
 use crate::cluster::core::{Core, SharedCore};
 use crate::reports::coverage::Conditions;
 
-impl Core {
-    /// The servers that can take a profile now, with their applications.
-    pub(crate) fn running_agents(&self, state: &State) -> Agents {
-        let running = state.servers().keys().filter(|it| self.hears(it));
-        running.filter_map(|it| Some((it.clone(), self.agents.offer(it)?))).collect()
-    }
-}
-
-impl Cluster {
-    pub fn running_agents(&self, state: &State) -> Agents {
-        self.core().running_agents(state)
-    }
-}
-
 pub(crate) fn conditions(core: &Core, state: &State) -> Conditions {
     let (withheld, quorum) = core.control.read(|control| (control.delayed_replacements(state), control.quorum()));
-    Conditions { agents: core.running_agents(state), withheld, quorum }
+    Conditions { agents: core.reports.running_agents(state), withheld, quorum }
 }
 
 pub(crate) fn coverage(core: &Core, state: &State) -> Option<Arc<Coverage>> {
-    core.coverage.get(state, conditions(core, state))
+    core.reports.coverage.get(state, conditions(core, state))
 }
 
 /// Reports the frames and SCSI commands that this director has forwarded for each adapter.
@@ -48,13 +33,13 @@ pub(crate) async fn count_traffic(core: SharedCore) {
 pub(crate) async fn replace(core: &Core, lost: &LostServers) {
     let operations = {
         let state = core.state.read();
-        lost.operations(&state, &core.running_agents(&state))
+        lost.operations(&state, &core.reports.running_agents(&state))
     };
     for operation in operations {
         let Operation::AdvanceMove { profile, step, .. } = operation.clone() else { continue };
         let server =
             core.state.read().profiles().get(&profile).and_then(|it| it.value.binding.clone()).map(|it| it.server);
-        match core.propose(core.own_command(operation)).await {
+        match core.consensus.propose(core.consensus.own_command(operation)).await {
             Ok(Ok(_)) => log(&profile, server.as_ref().map_or("", Name::as_str), &step),
             Ok(Err(error)) => tracing::info!(%profile, %error, "a decision about a lost server was rejected"),
             Err(_) => return,

@@ -9,35 +9,34 @@ use twinrail_proto::grpc::internal::v1::ReadTrafficRequest;
 use twinrail_proto::grpc::internal::v1::home_service_client::HomeServiceClient;
 use twinrail_proto::grpc::v1::{AdapterTraffic, MissingDirector, Traffic};
 
+use super::home::own_traffic;
 use super::ranking::merge;
 use crate::cluster::calls::cluster::Cluster;
 
 /// A director answers from memory, and a later answer would be out of date.
 const TIMEOUT: Duration = Duration::from_secs(1);
 
-impl Cluster {
-    pub(crate) async fn traffic(&self, directors: &[Name], limit: u32) -> Traffic {
-        let request = ReadTrafficRequest { limit, adapter: None };
-        merge(join_all(directors.iter().map(|it| self.traffic_at(it, request))).await, limit as usize)
-    }
+pub(crate) async fn cluster_traffic(cluster: &Cluster, directors: &[Name], limit: u32) -> Traffic {
+    let request = ReadTrafficRequest { limit, adapter: None };
+    merge(join_all(directors.iter().map(|it| traffic_at(cluster, it, request))).await, limit as usize)
+}
 
-    /// None: the home does not answer, or does not serve the adapter yet.
-    pub(crate) async fn adapter_traffic(&self, adapter: AdapterId, home: &Name) -> Option<AdapterTraffic> {
-        self.traffic_at(home, ReadTrafficRequest { limit: 1, adapter: Some(adapter.0) }).await.adapters.pop()
-    }
+/// None: the home does not answer, or does not serve the adapter yet.
+pub(crate) async fn traffic_of_adapter(cluster: &Cluster, adapter: AdapterId, home: &Name) -> Option<AdapterTraffic> {
+    traffic_at(cluster, home, ReadTrafficRequest { limit: 1, adapter: Some(adapter.0) }).await.adapters.pop()
+}
 
-    async fn traffic_at(&self, director: &Name, request: ReadTrafficRequest) -> Traffic {
-        let core = self.core();
-        if *director == core.own {
-            return core.own_traffic(request);
-        }
-        let call =
-            |channel| async move { HomeServiceClient::new(channel).read_traffic(core.identity.request(request)).await };
-        let problem = match core.links.call(director, TIMEOUT, call).await {
-            Ok(answer) => return answer.into_inner(),
-            Err(error) => error.to_string(),
-        };
-        let missing = MissingDirector { director: resource_name(ResourceKind::Director, director), problem };
-        Traffic { missing_directors: vec![missing], ..Traffic::default() }
+async fn traffic_at(cluster: &Cluster, director: &Name, request: ReadTrafficRequest) -> Traffic {
+    let core = cluster.core();
+    if *director == core.own {
+        return own_traffic(core, request);
     }
+    let call =
+        |channel| async move { HomeServiceClient::new(channel).read_traffic(core.identity.request(request)).await };
+    let problem = match core.links.call(director, TIMEOUT, call).await {
+        Ok(answer) => return answer.into_inner(),
+        Err(error) => error.to_string(),
+    };
+    let missing = MissingDirector { director: resource_name(ResourceKind::Director, director), problem };
+    Traffic { missing_directors: vec![missing], ..Traffic::default() }
 }

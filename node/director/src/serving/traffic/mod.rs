@@ -9,9 +9,9 @@
 mod diagnosis;
 pub mod drops;
 pub mod failovers;
-mod gather;
+pub mod gather;
 pub mod history;
-mod home;
+pub mod home;
 mod ranking;
 pub mod sample;
 mod stalls;

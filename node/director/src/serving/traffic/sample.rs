@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use tokio::task::spawn_blocking;
 use tokio::time::sleep;
+use twinrail_common::clock::unix_millis;
 use twinrail_datapath::{
     AdapterCounters, Nanos, device_of_address, interface_index, link_speed, link_traffic, monotonic_ns,
 };
@@ -18,7 +19,7 @@ use twinrail_raft_store::state::Link;
 use super::drops::{Counts, DropWatch};
 use super::history::{Reading, Recorder};
 use super::stalls::Stalls;
-use crate::cluster::core::{Core, SharedCore, unix_millis};
+use crate::cluster::core::{Core, SharedCore};
 use crate::reports::rates::Meter;
 
 const INTERVAL: Duration = Duration::from_secs(1);
@@ -37,10 +38,10 @@ pub(crate) async fn sample_adapters(core: SharedCore) {
             judge_drops(&core, &vnics, &mut drops);
         }
         let rates = meter.update(readings.iter().map(|(id, at, reading)| (*id, *at, reading.bytes)));
-        *core.rates.adapters.lock() = Arc::new(rates);
+        *core.reports.rates.adapters.lock() = Arc::new(rates);
         let readings = readings.into_iter().map(|(id, _, reading)| (id, reading));
         if let Some(step) = recorder.update(readings.collect(), unix_millis()) {
-            core.rates.history.publish(step.into_batch(&core.state.read(), &core.own));
+            core.reports.rates.history.publish(step.into_batch(&core.state.read(), &core.own));
         }
         // A reading must coincide with the end of each step of the history.
         sleep(until_next(INTERVAL)).await;
@@ -62,7 +63,7 @@ fn judge_drops(core: &Core, vnics: &BTreeMap<AdapterId, AdapterCounters>, watch:
         Some((*id, filter, counts))
     };
     let verdicts = watch.update(vnics.iter().filter(|(id, _)| is_home(**id)).filter_map(read));
-    *core.monitor.restricted.lock() = verdicts;
+    *core.reports.monitor.restricted.lock() = verdicts;
 }
 
 fn read_adapters(
@@ -75,7 +76,7 @@ fn read_adapters(
         (id, now, Reading { bytes: [counters.from_server.bytes, counters.to_server.bytes], ..Reading::default() })
     });
     let vhbas = core.vhbas.shared.counters();
-    let held = core.agents.held_vhbas();
+    let held = core.reports.agents.held_vhbas();
     let waiting = vhbas.iter().filter(|(id, ..)| held.contains(id) || core.vhbas.shared.has_waiting_commands(*id));
     // An agent that holds commands polls the array. Those completions are no progress.
     let progress = |id, completed| if held.contains(id) { 0 } else { completed };
@@ -95,7 +96,7 @@ pub(crate) async fn sample_ports(core: SharedCore) {
         let Ok(ports) = spawn_blocking(move || read_ports(&reader)).await else { return };
         let rates = meter.update(ports.iter().map(|(port, at, bytes)| (port.device.clone(), *at, *bytes)));
         let ports = ports.into_iter().filter_map(|(port, ..)| Some(with_rates(*rates.get(&port.device)?, port)));
-        *core.rates.ports.lock() = ports.collect();
+        *core.reports.rates.ports.lock() = ports.collect();
         sleep(INTERVAL).await;
     }
 }

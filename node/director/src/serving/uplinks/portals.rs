@@ -7,6 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::net::SocketAddr;
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::join_all;
@@ -16,9 +17,10 @@ use twinrail_common::clock;
 use twinrail_control::{Event, PortChange, Troubles};
 use twinrail_failover::Moment;
 use twinrail_proto::domain::{FcHba, Name, ResourceKind, UplinkState};
+use twinrail_raft_store::store::StateView;
 use twinrail_storage::san::fc::uplink_state;
 
-use crate::cluster::core::{Core, SharedCore};
+use super::handle::Uplinks;
 
 const LOOK_EVERY: Duration = Duration::from_millis(500);
 
@@ -38,24 +40,24 @@ const LOOK_ANYWAY: Duration = Duration::from_secs(600);
 const OWN_FAULTS: [Errno; 4] = [Errno::MFILE, Errno::NFILE, Errno::NOMEM, Errno::NOBUFS];
 
 /// Looks at this director's SANs for as long as the task runs.
-pub(crate) async fn watch_portals(core: SharedCore) {
+pub(crate) async fn watch_portals(uplinks: Arc<Uplinks>) {
     let mut every = clock::every(LOOK_EVERY);
     let (mut heard, mut looked) = (Heard::default(), BTreeMap::new());
     loop {
         every.tick().await;
-        let (portals, now) = (own_portals(&core), clock::now());
-        let troubles = core.control.troubles();
-        let mut questioned = heard.since_lately(&troubles, &core.own, now);
-        questioned.extend(waited_for(&core));
-        questioned.append(&mut core.peers.doubted_sans.lock());
-        let in_trouble = troubles[&core.own].keys().filter(|it| it.kind == ResourceKind::San);
+        let (portals, now) = (own_portals(&uplinks), clock::now());
+        let troubles = uplinks.control.troubles();
+        let mut questioned = heard.since_lately(&troubles, &uplinks.own, now);
+        questioned.extend(waited_for(&uplinks));
+        questioned.append(&mut uplinks.doubted_sans.lock());
+        let in_trouble = troubles[&uplinks.own].keys().filter(|it| it.kind == ResourceKind::San);
         questioned.extend(in_trouble.map(|it| it.name.clone()));
         looked.retain(|san, at| portals.contains_key(san) && now.since(*at) < LOOK_ANYWAY);
         questioned.extend(portals.keys().filter(|san| !looked.contains_key(*san)).cloned());
         looked.extend(questioned.iter().map(|san| (san.clone(), now)));
         let seen = join_all(portals.iter().map(|(san, portals)| look(san, portals, questioned.contains(san)))).await;
-        let hbas = join_all(own_hbas(&core).into_iter().map(look_at_hba)).await;
-        core.control.send(Event::Ports(ResourceKind::San, seen.into_iter().chain(hbas).collect())).await;
+        let hbas = join_all(own_hbas(&uplinks).into_iter().map(look_at_hba)).await;
+        uplinks.control.send(Event::Ports(ResourceKind::San, seen.into_iter().chain(hbas).collect())).await;
     }
 }
 
@@ -86,15 +88,15 @@ fn reached<T>(attempt: Option<io::Result<T>>) -> Option<UplinkState> {
     }
 }
 
-fn own_portals(core: &Core) -> BTreeMap<Name, Vec<SocketAddr>> {
-    let state = core.state.read();
+fn own_portals(uplinks: &Uplinks) -> BTreeMap<Name, Vec<SocketAddr>> {
+    let state = uplinks.state.read();
     let sans = state.sans().values().map(|it| &it.value);
-    sans.filter_map(|it| Some((it.name.clone(), it.iscsi_port(&core.own)?.portals.clone()))).collect()
+    sans.filter_map(|it| Some((it.name.clone(), it.iscsi_port(&uplinks.own)?.portals.clone()))).collect()
 }
 
-fn own_hbas(core: &Core) -> Vec<(Name, FcHba)> {
-    let state = core.state.read();
-    state.sans().iter().filter_map(|(san, it)| Some((san.clone(), it.value.fc_port(&core.own)?.hba))).collect()
+fn own_hbas(uplinks: &Uplinks) -> Vec<(Name, FcHba)> {
+    let state = uplinks.state.read();
+    state.sans().iter().filter_map(|(san, it)| Some((san.clone(), it.value.fc_port(&uplinks.own)?.hba))).collect()
 }
 
 async fn look_at_hba((san, hba): (Name, FcHba)) -> (Name, Option<UplinkState>) {
@@ -102,9 +104,9 @@ async fn look_at_hba((san, hba): (Name, FcHba)) -> (Name, Option<UplinkState>) {
 }
 
 /// The SANs of vHBAs that have waited here for a while.
-pub(crate) fn waited_for(core: &Core) -> BTreeSet<Name> {
-    let waiting = core.vhbas.shared.waiting_since(clock::now(), WAITS_FOR);
-    let state = core.state.read();
+pub(crate) fn waited_for(uplinks: &Uplinks) -> BTreeSet<Name> {
+    let waiting = uplinks.vhbas.shared.waiting_since(clock::now(), WAITS_FOR);
+    let state = uplinks.state.read();
     waiting.into_iter().filter_map(|it| Some(state.adapter(it)?.1.network.clone())).collect()
 }
 
@@ -127,9 +129,9 @@ impl Heard {
     }
 }
 
-pub fn log(core: &Core, change: &PortChange) {
+pub fn log(state: &StateView, own: &Name, change: &PortChange) {
     let san = &change.network.name;
-    let portal = core.state.read().sans().get(san).and_then(|it| it.value.array_port(&core.own)).unwrap_or_default();
+    let portal = state.read().sans().get(san).and_then(|it| it.value.array_port(own)).unwrap_or_default();
     match change.state {
         UplinkState::Up if change.was_in_trouble => tracing::info!(%san, %portal, "the SAN is reachable"),
         UplinkState::Up => tracing::debug!(%san, %portal, "the SAN is reachable"),

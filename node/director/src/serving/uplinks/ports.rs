@@ -1,34 +1,38 @@
 //! The watch over this director's ports on LANs, and the log of all its ports.
 
+use std::sync::Arc;
+
 use twinrail_common::clock;
 use twinrail_control::{Event, PortChange, Seen};
 use twinrail_failover::uplinks::LOOK_EVERY;
 use twinrail_proto::domain::{Name, ResourceKind, UplinkState};
+use twinrail_raft_store::store::StateView;
 
+use super::handle::Uplinks;
 use super::portals;
-use crate::cluster::core::{Core, SharedCore};
 
-pub(crate) async fn watch_ports(core: SharedCore) {
+pub(crate) async fn watch_ports(uplinks: Arc<Uplinks>) {
     let mut every = clock::every(LOOK_EVERY);
     loop {
         every.tick().await;
-        let seen: Seen = own_ports(&core).into_iter().map(|(lan, port)| (lan, core.frames.port_state(&port))).collect();
-        core.control.send(Event::Ports(ResourceKind::Lan, seen)).await;
+        let seen: Seen =
+            own_ports(&uplinks).into_iter().map(|(lan, port)| (lan, uplinks.frames.port_state(&port))).collect();
+        uplinks.control.send(Event::Ports(ResourceKind::Lan, seen)).await;
     }
 }
 
-fn own_ports(core: &Core) -> Vec<(Name, String)> {
-    let state = core.state.read();
+fn own_ports(uplinks: &Uplinks) -> Vec<(Name, String)> {
+    let state = uplinks.state.read();
     let lans = state.lans().values();
-    lans.filter_map(|it| Some((it.value.name.clone(), it.value.uplinks.get(&core.own)?.clone()))).collect()
+    lans.filter_map(|it| Some((it.value.name.clone(), it.value.uplinks.get(&uplinks.own)?.clone()))).collect()
 }
 
-pub fn log(core: &Core, change: &PortChange) {
+pub fn log(state: &StateView, own: &Name, change: &PortChange) {
     if change.network.kind == ResourceKind::San {
-        return portals::log(core, change);
+        return portals::log(state, own, change);
     }
     let lan = &change.network.name;
-    let port = core.state.read().lans().get(lan).and_then(|it| it.value.uplinks.get(&core.own).cloned());
+    let port = state.read().lans().get(lan).and_then(|it| it.value.uplinks.get(own).cloned());
     match change.state {
         UplinkState::Up if change.was_in_trouble => {
             tracing::info!(%lan, port, "the uplink has recovered");

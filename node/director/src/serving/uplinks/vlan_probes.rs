@@ -11,47 +11,48 @@ use twinrail_datapath::port_state;
 use twinrail_failover::vlan_probes::{
     Findings, LanReport, MAX_REPORT_AGE, Outgoing, PortInput, Probe, ProbeReport, Prober, ROUND, Report,
 };
-use twinrail_proto::domain::{DirectorId, Name, Revision, UplinkState, Vnic};
+use twinrail_proto::domain::{DirectorId, Name, Revision, UplinkState};
 use twinrail_proto::grpc::internal::v1::{LanProbes, NetworkReport, lan_probes};
 use twinrail_raft_store::state::State;
 
-use super::quality::lans::LanLoss;
-use crate::cluster::core::{Core, SharedCore};
+use super::handle::Uplinks;
+use super::lans::LanLoss;
+use crate::reports::networks::deployed_vnics;
 
 /// Probes are sent in bursts of this size, with a pause between them. A longer burst could overflow a switch's queue at
 /// the same probes in every round.
 const BURST: usize = 4;
 const BURST_PAUSE: Duration = Duration::from_millis(1);
 
-pub(crate) async fn probe_vlans(core: SharedCore) {
-    let mut probing = Probing::new(DirectorId(core.own_id));
+pub(crate) async fn probe_vlans(uplinks: Arc<Uplinks>) {
+    let mut probing = Probing::new(DirectorId(uplinks.own_id));
     loop {
         tokio::time::sleep(ROUND).await;
-        probing.follow(&core.state.read(), &core.own);
-        let others = core.peers.recent_networks(MAX_REPORT_AGE, clock::now());
+        probing.follow(&uplinks.state.read(), &uplinks.own);
+        let others = uplinks.reports.directors.recent_networks(MAX_REPORT_AGE, clock::now());
         // Port queries wait while another program reconfigures the network.
         let round = tokio::task::spawn_blocking(move || (probing.round(&others), probing));
         let Ok((report, returned)) = round.await else { return };
         probing = returned;
-        *core.peers.own_probes.lock() = report;
-        publish(&core, probing.prober.findings()).await;
+        uplinks.reports.directors.update_own_network(|network| network.probes = report);
+        publish(&uplinks, probing.prober.findings()).await;
     }
 }
 
-async fn publish(core: &Core, findings: Findings) {
+async fn publish(uplinks: &Uplinks, findings: Findings) {
     let findings = Arc::new(findings);
-    let former = std::mem::replace(&mut *core.peers.vlan_findings.lock(), findings.clone());
+    let former = std::mem::replace(&mut *uplinks.reports.vlan_findings.lock(), findings.clone());
     if former.faults == findings.faults {
         return;
     }
-    let name_of = |director: &DirectorId| core.members.name_of(director.0).map(|name| name.to_string());
+    let name_of = |director: &DirectorId| uplinks.reports.members.name_of(director.0).map(|name| name.to_string());
     for (lan, director) in findings.faults.keys().filter(|port| !former.faults.contains_key(*port)) {
         tracing::warn!(%lan, director = name_of(director), "a LAN port fails VLAN probes; see `twinrail problem list`");
     }
     for (lan, director) in former.faults.keys().filter(|port| !findings.faults.contains_key(*port)) {
         tracing::info!(%lan, director = name_of(director), "a LAN port no longer fails VLAN probes");
     }
-    core.control.send(Event::VlanFaults(findings.faults.clone())).await;
+    uplinks.control.send(Event::VlanFaults(findings.faults.clone())).await;
 }
 
 struct Probing {
@@ -159,9 +160,4 @@ fn read_probe(message: &lan_probes::Probe) -> Option<(Probe, ProbeReport)> {
     let ids = |directors: &[u64]| directors.iter().copied().map(DirectorId).collect();
     let probe = Probe { vlan: u16::try_from(*vlan).ok()?, size: u16::try_from(*size).ok()? };
     Some((probe, ProbeReport { sent: *sent, received: ids(received), lost: ids(lost), at_fault: ids(at_fault) }))
-}
-
-pub fn deployed_vnics(state: &State) -> impl Iterator<Item = &Vnic> {
-    let deployed = state.profiles().values().filter(|profile| profile.value.binding.is_some());
-    deployed.flat_map(|profile| profile.value.vnics.values())
 }

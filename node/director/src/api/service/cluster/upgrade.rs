@@ -30,7 +30,7 @@ impl Api {
         if let Some(replayed) = self.earlier_upgrade(&head, asked).await? {
             return Ok(head.outcome(replayed));
         }
-        let survey = self.cluster.survey();
+        let survey = survey_cluster(&self.cluster);
         survey.check_directors().map_err(refuse)?;
         let processes = self.inspect_directors(&survey).await?;
         let mut effects = Vec::new();
@@ -86,20 +86,18 @@ impl Api {
     }
 }
 
-impl Cluster {
-    /// What this director's API would report. It reads the state, so the caller must not hold it.
-    pub(crate) fn survey(&self) -> Survey {
-        let api = Api { cluster: self.clone(), last_change: Default::default(), turns: Default::default() };
-        let status = self.status();
-        let state = self.local_state();
-        let cluster = write_cluster(&status, AdapterCounts::default(), &state, false);
-        let deployed = state.profiles().values().filter(|found| found.value.binding.is_some());
-        let mut profiles: Vec<v1::Profile> = deployed.map(|found| found.value.write(stamp(found))).collect();
-        let servers: Vec<v1::Server> = state.servers().values().map(|found| found.value.write(stamp(found))).collect();
-        drop(state);
-        profiles.iter_mut().for_each(|profile| api.add_devices(&self.local_state(), profile));
-        Survey { cluster, profiles, servers: servers.into_iter().map(|server| api.with_condition(server)).collect() }
-    }
+/// What this director's API would report. It reads the state, so the caller must not hold it.
+pub(crate) fn survey_cluster(cluster: &Cluster) -> Survey {
+    let api = Api { cluster: cluster.clone(), last_change: Default::default(), turns: Default::default() };
+    let status = cluster.status();
+    let state = cluster.local_state();
+    let cluster = write_cluster(&status, AdapterCounts::default(), &state, false);
+    let deployed = state.profiles().values().filter(|found| found.value.binding.is_some());
+    let profiles: Vec<v1::Profile> =
+        deployed.map(|found| api.show_profile(&state, &found.value, stamp(found))).collect();
+    let servers: Vec<v1::Server> = state.servers().values().map(|found| found.value.write(stamp(found))).collect();
+    drop(state);
+    Survey { cluster, profiles, servers: servers.into_iter().map(|server| api.with_condition(server)).collect() }
 }
 
 /// In milliseconds.

@@ -34,7 +34,7 @@ pub(super) fn lost_quorum(core: &Core, director: &Name) -> Vec<Disruption> {
     let state = core.state.read();
     let quorum = core.control.read(|control| control.quorum());
     let lost = Machines { directors: [director.clone()].into(), ..Machines::default() };
-    let forecast = what_if(&state, core.control.world(), &quorum, core.running_agents(&state), lost);
+    let forecast = what_if(&state, core.control.world(), &quorum, core.reports.running_agents(&state), lost);
     if forecast.quorum.exists() {
         return Vec::new();
     }
@@ -75,7 +75,7 @@ pub(super) fn undrained_director(core: &Core, server: &Name) -> Option<Disruptio
 }
 
 pub(super) fn removal(core: &Core, director: &Name) -> Disruption {
-    let voters = core.voter_ids().into_iter().filter_map(|id| core.members.name_of(id));
+    let voters = core.consensus.voter_ids().into_iter().filter_map(|id| core.members.name_of(id));
     let remaining: Vec<Name> = voters.filter(|voter| voter != director).collect();
     let reachable = remaining.iter().filter(|voter| **voter == core.own || core.control.is_alive(voter)).count();
     let text = format!(

@@ -9,7 +9,7 @@ use crate::cluster::core::Core;
 
 pub(super) fn check(core: &Core, profile: &Profile) -> Option<Disruption> {
     let server = &profile.binding.as_ref()?.server;
-    if profile.boots() || !core.agents.offer(server)?.is_diskless() {
+    if profile.boots() || !core.reports.agents.offer(server)?.is_diskless() {
         return None;
     }
     let name = &profile.name;

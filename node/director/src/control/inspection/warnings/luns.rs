@@ -9,6 +9,7 @@ use twinrail_proto::grpc::v1::{Disruption, Reason};
 
 use super::warning;
 use crate::cluster::calls::cluster::Cluster;
+use crate::serving::homes::vhba_session;
 
 /// The phase in which a session's list of LUNs is complete.
 const ADMITTED: &str = "admitted";
@@ -54,6 +55,6 @@ async fn presented(cluster: &Cluster, before: Option<&Profile>, vhba: &Vhba) -> 
         return Some(files.masks.get(&vhba.wwpn).into_iter().flat_map(BTreeMap::keys).copied().collect());
     }
     let running = before?.vhbas.values().find(|old| old.san == vhba.san && old.wwpn == vhba.wwpn)?;
-    let session = cluster.vhba_session(running.id, running.home.director.as_ref()?).await.ok()?;
+    let session = vhba_session(cluster, running.id, running.home.director.as_ref()?).await.ok()?;
     (session.phase == ADMITTED).then(|| session.luns.iter().filter_map(|&lun| LunNumber::new(lun).ok()).collect())
 }

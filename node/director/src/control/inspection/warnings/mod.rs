@@ -78,7 +78,7 @@ impl Check {
         let deadline = now + timeout.min(deadline.saturating_duration_since(now) / 2);
         if preview || matches!(self, Self::Drain(_)) {
             // A follower may not have applied the client's previous change yet.
-            _ = timeout_at(deadline, core.applied(applied.revision)).await;
+            _ = timeout_at(deadline, core.consensus.applied(applied.revision)).await;
         }
         let resources: Vec<&Resource> = applied.events.iter().filter_map(|event| event.resource.as_ref()).collect();
         let mut warnings = match &self {

@@ -14,11 +14,12 @@ use twinrail_raft_store::state::State;
 use super::warning;
 use crate::cluster::calls::cluster::Cluster;
 use crate::cluster::core::Core;
+use crate::control::inspection::inspect::inspect_port;
 use crate::control::inspection::ports::describe_fault;
 
 pub(super) async fn check_ports(cluster: &Cluster, lan: &Lan, deadline: Instant) -> Vec<Disruption> {
     let checks = lan.uplinks.iter().map(|(director, port)| async move {
-        let state = timeout_at(deadline, cluster.inspect_port(director, port)).await.ok()??;
+        let state = timeout_at(deadline, inspect_port(cluster, director, port)).await.ok()??;
         let fault = describe_fault(state)?;
         let text = format!("director {director} cannot serve LAN {}: its port {port} {fault}", lan.name);
         Some(warning(resource_name(ResourceKind::Director, director), Reason::LanPortUnusable, text))

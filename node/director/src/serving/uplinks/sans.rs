@@ -13,9 +13,9 @@ use twinrail_raft_store::state::State;
 use twinrail_storage::san::iscsi::initiator_name;
 
 use super::discovery::Discovery;
-use super::{is_saturated, write_loss};
-use crate::cluster::core::Core;
-use crate::serving::uplinks::portals::waited_for;
+use super::handle::Uplinks;
+use super::loss::{is_saturated, write_loss};
+use super::portals::waited_for;
 
 /// The pings in a round. They are few until one is lost, because an array may limit its replies.
 const USUAL_PINGS: usize = 5;
@@ -56,15 +56,15 @@ impl Arrays {
     /// `listings` has the results of all directors' discovery. Returns this director's report.
     pub fn round(
         &mut self,
-        core: &Core,
+        uplinks: &Uplinks,
         listings: &BTreeMap<Name, BTreeMap<Name, bool>>,
     ) -> BTreeMap<String, SanProbes> {
-        self.follow(&core.state.read(), &core.own);
+        self.follow(&uplinks.state.read(), &uplinks.own);
         self.hosts.iter_mut().for_each(|(address, host)| host.round(*address));
-        let waiting = waited_for(core);
+        let waiting = waited_for(uplinks);
         let mut reports = BTreeMap::new();
         for (san, array) in &mut self.arrays {
-            let portals = core.vhbas.portals(san, &array.port);
+            let portals = uplinks.vhbas.portals(san, &array.port);
             let hosts: Vec<_> = array.port.portals.iter().map(|portal| (*portal, &self.hosts[&portal.ip()])).collect();
             let losses = hosts.iter().filter_map(|(portal, host)| Some((*portal, host.window.loss()?))).collect();
             let lossy = array.lossy_portals(&losses);
@@ -73,7 +73,7 @@ impl Arrays {
 
             let is_unreachable = array.discovery.finish(&portals);
             if is_unreachable || hosts.iter().any(|(_, host)| host.silent_rounds == DOUBT_AFTER) {
-                core.peers.doubted_sans.lock().insert(san.clone());
+                uplinks.doubted_sans.lock().insert(san.clone());
             }
             if array.discovery.is_due(listings.get(san), waiting.contains(san), clock::now()) {
                 array.discovery.start(&array.port, &array.initiator, clock::now());

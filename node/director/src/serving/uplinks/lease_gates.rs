@@ -1,31 +1,23 @@
 //! Keeps this director's [`LeaseGate`] in place, and tracks which other directors have none.
 
 use std::net::SocketAddr;
-use std::sync::Arc;
 use std::time::Duration;
 
 use twinrail_common::status::reason::problem;
-use twinrail_common::telemetry::error_text;
-use twinrail_datapath::LeaseGate;
-use twinrail_proto::domain::{Director, Name, RailAddresses};
+use twinrail_proto::domain::{Director, Name};
 use twinrail_proto::grpc::v1::{Problem, Reason};
 use twinrail_raft_store::state::State;
 use twinrail_storage::san::iscsi::Ungated;
 
-use crate::cluster::core::Core;
+use super::handle::Uplinks;
 
 /// Directors answer each other once a second. A takeover should see an answer before its wait for the lease ends.
 const FOLLOW_EVERY: Duration = Duration::from_millis(250);
 
-pub(super) fn load(rails: RailAddresses) -> Option<Arc<LeaseGate>> {
-    let warn = |error: &std::io::Error| tracing::warn!(error = error_text(error), "cannot load the lease gate");
-    LeaseGate::load(rails.a).inspect_err(warn).ok().map(Arc::new)
-}
-
 /// Repairs the gate. An error has a problem only if the gate matters: a login at the same portal ends a session.
-pub async fn check(core: &Core) -> Result<(), Option<Problem>> {
-    let portals = portals_of(&core.state.read(), &core.own);
-    let cause = match core.vhbas.sans.gate.clone() {
+pub async fn check(uplinks: &Uplinks) -> Result<(), Option<Problem>> {
+    let portals = portals_of(&uplinks.state.read(), &uplinks.own);
+    let cause = match uplinks.vhbas.lease_gate() {
         Some(gate) => match tokio::task::spawn_blocking(move || gate.check(portals.iter().map(SocketAddr::ip))).await {
             Ok(Ok(())) => return Ok(()),
             Ok(Err(error)) => format!("it does not work on the port of a SAN: {error}"),
@@ -36,26 +28,26 @@ pub async fn check(core: &Core) -> Result<(), Option<Problem>> {
     let text = format!(
         "director {} has no lease gate ({cause}). If it fails while the others cannot reach its iSCSI portal, its vHBAs \
          wait for an operator",
-        core.own
+        uplinks.own
     );
-    Err(has_several_portals(&core.state.read(), &core.own).then(|| problem(Reason::NoLeaseGate, text)))
+    Err(has_several_portals(&uplinks.state.read(), &uplinks.own).then(|| problem(Reason::NoLeaseGate, text)))
 }
 
-pub async fn follow_others(core: &Core) {
+pub async fn follow_others(uplinks: &Uplinks) {
     loop {
-        core.vhbas.sans.set_ungated(ungated(core));
+        uplinks.vhbas.set_ungated(ungated(uplinks));
         tokio::time::sleep(FOLLOW_EVERY).await;
     }
 }
 
-fn ungated(core: &Core) -> Vec<Ungated> {
-    let state = core.state.read();
+fn ungated(uplinks: &Uplinks) -> Vec<Ungated> {
+    let state = uplinks.state.read();
     // A director that has not answered since this one started is assumed to be set up like it.
-    let by_default = core.vhbas.sans.gate.is_some();
+    let by_default = uplinks.vhbas.lease_gate().is_some();
     let describe = |director: &Director| {
-        let last = core.peers.last_network(director.id);
+        let last = uplinks.reports.directors.last_network(director.id);
         let has_gate = last.as_ref().map_or(by_default, |(_, report)| report.has_lease_gate);
-        let is_harmless = has_gate || director.name == core.own || state.director_off_since(director).is_some();
+        let is_harmless = has_gate || director.name == uplinks.own || state.director_off_since(director).is_some();
         (!is_harmless).then(|| Ungated {
             director: director.name.clone(),
             portals: portals_of(&state, &director.name),

@@ -11,7 +11,7 @@ use twinrail_proto::domain::{DirectorId, PacketCounts, SequenceGaps};
 use twinrail_proto::grpc::internal::v1::ProbeLoss;
 use twinrail_proto::rail::MacBytes;
 
-use super::{is_saturated, write_loss};
+use super::loss::{is_saturated, write_loss};
 
 const PROBES_PER_ROUND: usize = 20;
 /// A bad cable loses long frames most often.

@@ -2,29 +2,19 @@
 
 use std::collections::BTreeMap;
 
-use twinrail_control::{Control, Trouble, Troubles};
+use twinrail_control::Troubles;
 use twinrail_failover::Health;
 use twinrail_proto::domain::{
     Adapter, AdapterKind, AdminState, Director, DirectorRole, Name, ResourceKey, ResourceKind, UplinkState,
 };
 use twinrail_raft_store::state::State;
 
-use crate::cluster::calls::cluster::Cluster;
-use crate::cluster::calls::planning::NO_LEASE;
-use crate::cluster::core::Core;
-use crate::cluster::status::{AdapterCounts, ClusterStatus};
+use super::calls::cluster::Cluster;
+use super::core::Core;
+use super::status::{AdapterCounts, ClusterStatus};
+use crate::raft::calls::NO_LEASE;
 
 impl Core {
-    /// Whether this director, as far as is known here, cannot carry what is on this LAN or SAN.
-    pub fn is_no_home(&self, director: &Name, network: &ResourceKey) -> bool {
-        let lost = *director != self.own && self.control.health(director) == Health::Failed;
-        // What keeps a vHBA from its array says its session, in more words.
-        let is_lost =
-            |it: &Control| it.troubles().get(director).and_then(|it| it.get(network)).is_some_and(Trouble::is_loss);
-        let port_lost = || network.kind == ResourceKind::Lan && self.control.read(is_lost);
-        lost || self.control.is_stalled(director) || port_lost()
-    }
-
     /// `sees` is whether this director is in the majority; a partitioned director considers all others dead. The caller
     /// must not hold the state lock.
     pub fn count_adapters(&self, sees: bool) -> AdapterCounts {
@@ -38,7 +28,7 @@ impl Core {
                     (ResourceKind::San, state.sans().get(network).map(|it| it.value.directors().count()))
                 }
             };
-            let is_no_home = |it: &Name| self.is_no_home(it, &ResourceKey { kind, name: network.clone() });
+            let is_no_home = |it: &Name| self.reports.is_no_home(it, &ResourceKey { kind, name: network.clone() });
             let homeless = home.director.as_ref().is_none_or(|director| {
                 sees && *homes.entry((director, kind, network)).or_insert_with(|| is_no_home(director))
             });
@@ -52,11 +42,6 @@ impl Core {
 }
 
 impl Cluster {
-    /// Whether this director, as far as is known here, cannot carry what is on this LAN or SAN.
-    pub fn is_no_home(&self, director: &Name, network: &ResourceKey) -> bool {
-        self.core().is_no_home(director, network)
-    }
-
     /// As the answering director sees it.
     pub fn count_adapters(&self, status: &ClusterStatus) -> AdapterCounts {
         self.core().count_adapters(status.leader.is_some())
@@ -66,13 +51,13 @@ impl Cluster {
     pub fn why_homeless(&self, network: &ResourceKey) -> String {
         let core = self.core();
         let troubles = core.control.troubles();
-        let findings = core.peers.vlan_findings.lock().clone();
+        let findings = core.reports.vlan_findings.lock().clone();
         let state = core.state.read();
         let directors = state.directors().values().map(|it| &it.value).filter(|it| it.role != DirectorRole::Witness);
         let reasons = directors.map(|it| {
             let lost = it.name != core.own && core.control.health(&it.name) == Health::Failed;
             let reason = match core.control.is_stalled(&it.name) {
-                _ if core.peers.is_refused(it.id.0) => {
+                _ if core.consensus.peers.is_refused(it.id.0) => {
                     "has an unrecognized store (see `twinrail cluster show`)".to_owned()
                 }
                 true => NO_LEASE.to_owned(),

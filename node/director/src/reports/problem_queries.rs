@@ -1,26 +1,26 @@
-//! The API's view of the list of problems. The caller may hold the state.
+//! The queries of the list of problems.
 
 use twinrail_proto::domain::{ClusterProblem, Name};
 use twinrail_proto::grpc::v1::{Problem, ProblemList, Reason};
 use twinrail_raft_store::state::State;
-
-use crate::cluster::calls::cluster::Cluster;
 use twinrail_status::key::reason;
 
-impl Cluster {
+use super::handle::Reports;
+
+impl Reports {
     pub fn problem_list(&self, state: &State, with_cleared: bool) -> ProblemList {
-        self.core().monitor.list(state, with_cleared)
+        self.monitor.list(state, with_cleared)
     }
 
     /// An open or cleared problem.
     pub fn find_problem(&self, name: &str) -> Option<ClusterProblem> {
-        let problems = &self.core().monitor.snapshot().problems;
+        let problems = &self.monitor.snapshot().problems;
         let mut all = problems.open.iter().chain(&problems.cleared);
         all.find(|problem| problem.name.as_str() == name).map(ClusterProblem::abridged)
     }
 
     pub fn outage_of(&self, profile: &Name) -> Option<Problem> {
-        let snapshot = self.core().monitor.snapshot();
+        let snapshot = self.monitor.snapshot();
         let outages = snapshot.problems.outages().filter(|problem| problem.profiles.contains(profile));
         // A silent server explains an outage better than its last report, but only the wait says why a move does not end it.
         let rank = |problem: &&ClusterProblem| match reason(&problem.key) {
@@ -34,14 +34,14 @@ impl Cluster {
     /// Set while this director cannot know that any adapter is served. It ends with the first lease, before the
     /// problem clears.
     pub fn quorum_problem(&self) -> Option<Problem> {
-        let problem = self.core().monitor.snapshot().problems.no_quorum().map(brief)?;
-        self.core().control.lease_left().is_none().then_some(problem)
+        let problem = self.monitor.snapshot().problems.no_quorum().map(brief)?;
+        self.control.lease_left().is_none().then_some(problem)
     }
 
     /// The failed probes that concern, or may concern, the home of this vNIC.
     pub fn vlan_problems(&self, vnic: &str) -> Vec<Problem> {
         let reasons = [Reason::VlanUnreachable, Reason::VlanMtuTooLow, Reason::VlanProbeFailed];
-        let snapshot = self.core().monitor.snapshot();
+        let snapshot = self.monitor.snapshot();
         let of_probes = snapshot.problems.outages().filter(|problem| reasons.contains(&reason(&problem.key)));
         of_probes.filter(|problem| problem.adapters.contains(vnic)).map(brief).collect()
     }

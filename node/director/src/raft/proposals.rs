@@ -1,0 +1,142 @@
+//! Proposals and linearizable reads on the leader, and the level that all directors can read.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use openraft::errors::{ClientWriteError, ForwardReason, RaftError};
+use openraft::{LinearizerOption, ReadPolicy};
+use twinrail_control::Event;
+use twinrail_proto::domain::{Name, ResourceKind, Revision};
+use twinrail_raft_store::proposal::Proposal;
+use twinrail_raft_store::raft::TypeConfig;
+use twinrail_raft_store::state::{Applied, Change, Command, Operation, Rejection, Vocabulary};
+
+use super::calls::{Answer, CallError, Intent, NotLeader, unreadable};
+use super::consensus::Consensus;
+use super::peers::Vote;
+
+impl Consensus {
+    /// A command that this director makes by itself.
+    pub fn own_command(&self, operation: Operation) -> Command {
+        let (at, actor) = (self.cluster_time(), format!("director {}", self.own));
+        Command { request_id: None, at, actor, intent: 0, rules: self.rules(), operation }
+    }
+
+    /// Commits a command. The answer may be a rejection, which is a deterministic answer and no failure.
+    pub(crate) async fn propose(&self, command: Command) -> Result<Answer, NotLeader> {
+        let proposal = match Proposal::new(command) {
+            Ok(proposal) => proposal,
+            Err(error) => return Ok(Err(CallError::Storage(format!("cannot encode the command: {error}")))),
+        };
+        let mut written = self.raft.client_write(proposal.clone()).await;
+        if waits_for_majority(&written) && self.read_index().await.is_ok() {
+            written = self.raft.client_write(proposal).await;
+        }
+        match written {
+            Ok(written) => {
+                self.note_commit(&written.data).await;
+                Ok(written.data.map_err(CallError::Rejected))
+            }
+            Err(RaftError::APIError(ClientWriteError::ForwardToLeader(_))) => Err(NotLeader),
+            // With its disk gone this director ends in a moment, and the others may have what it wrote.
+            Err(RaftError::APIError(ClientWriteError::LogEntryDiscarded(_)) | RaftError::Fatal(_)) => {
+                Ok(Err(CallError::Deposed))
+            }
+            Err(RaftError::APIError(error)) => Ok(Err(CallError::Storage(error.to_string()))),
+        }
+    }
+
+    /// A failover that this director decided is committed: the one time of a receipt that its own command cannot hold.
+    async fn note_commit(&self, outcome: &Result<Applied, Rejection>) {
+        let Some(applied) = outcome.as_ref().ok().filter(|it| !it.replayed) else { return };
+        let receipts = applied.events.iter().filter(|it| it.key.kind == ResourceKind::Failover);
+        for receipt in receipts.filter(|it| it.change == Change::Created) {
+            self.control.send(Event::Committed(receipt.key.name.clone())).await;
+        }
+    }
+
+    /// Confirms with a quorum that this director leads, and says up to where a linearizable read must have applied.
+    pub(crate) async fn read_index(&self) -> Result<Revision, NotLeader> {
+        self.read_index_by(ReadPolicy::ReadIndex.into()).await
+    }
+
+    /// The same, from the next heartbeat: no majority is asked for it.
+    pub(crate) async fn next_read_index(&self) -> Result<Revision, NotLeader> {
+        self.read_index_by(LinearizerOption::new(Some(Duration::ZERO), false)).await
+    }
+
+    async fn read_index_by(&self, option: LinearizerOption) -> Result<Revision, NotLeader> {
+        let linearizer = self.raft.get_read_linearizer(option).await.map_err(|_| NotLeader)?;
+        Ok(Revision(linearizer.read_log_id().index()))
+    }
+
+    /// A director that may not understand this vocabulary: its version is too old, or it has not reported since this
+    /// director started. A director that was added but never ran has yet to show that it can read the log.
+    pub fn director_without(&self, needed: Vocabulary) -> Option<Name> {
+        let fresh: BTreeSet<Name> = {
+            let state = self.state.read();
+            if state.level() >= needed {
+                return None;
+            }
+            state
+                .directors()
+                .values()
+                .map(|it| &it.value)
+                .filter(|it| it.store_id.is_none())
+                .map(|it| it.name.clone())
+                .collect()
+        };
+        let told = self.peers.told.lock();
+        let knows = |name: &Name, id: u64| match told.get(&id).and_then(|it| it.vocabulary) {
+            Some(known) => known >= needed,
+            None => fresh.contains(name) && !self.control.is_alive(name),
+        };
+        let members = self.members.all();
+        members.iter().find(|(name, it)| it.id != self.own_id && !knows(name, it.id)).map(|(name, _)| name.clone())
+    }
+
+    /// The rules level of new commands. A level is finalised only when all directors have it, and none can be rolled
+    /// back afterwards, so it does not matter which of them are running.
+    pub fn rules(&self) -> u8 {
+        self.state.read().level().rules()
+    }
+
+    /// Whether this leader has said that it cannot read what a client wants.
+    pub fn cannot_read(&self, leader: &Name, intent: &Intent) -> bool {
+        let Intent::Apply(operation) = intent else { return false };
+        let id = self.members.all().get(leader).map(|it| it.id);
+        let known = id.and_then(|id| self.peers.vocabulary_of(id));
+        known.is_some_and(|known| known < operation.vocabulary())
+    }
+
+    /// Makes a change that this director wants by itself, as soon as all can read it.
+    pub async fn propose_when_all_can_read(&self, operation: Operation) {
+        if self.check_level(&operation).is_ok() {
+            let _ = self.propose(self.own_command(operation)).await;
+        }
+    }
+
+    /// Whether all directors can read the operation, also after a rollback.
+    pub fn check_level(&self, operation: &Operation) -> Result<(), CallError> {
+        if let Some(older) = self.director_without(operation.vocabulary()) {
+            return Err(unreadable(&older));
+        }
+        match operation {
+            _ if operation.vocabulary() <= self.state.read().level() => Ok(()),
+            // A director that is down may have been rolled back since its last report.
+            Operation::Finalize { .. } => {
+                let members = self.members.all();
+                let absent = members.iter().find(|(name, it)| self.vote_of(name, it.id) != Vote::Counts);
+                absent.map_or(Ok(()), |(name, _)| Err(unreadable(name)))
+            }
+            _ => Err(CallError::InvalidTarget(
+                "the previous release does not support this change: run `twinrail cluster finalize` to complete the upgrade".to_owned(),
+            )),
+        }
+    }
+}
+
+/// A leader may write from when a majority has answered it; one that was elected just now is asked to write before that.
+fn waits_for_majority<T>(written: &Result<T, RaftError<TypeConfig, ClientWriteError<TypeConfig>>>) -> bool {
+    matches!(written, Err(RaftError::APIError(ClientWriteError::ForwardToLeader(it))) if it.reason == ForwardReason::LeaseExpired)
+}
