@@ -1,6 +1,6 @@
 use bytes::Bytes;
 
-use super::{Cdb, Lun, Sense, SenseCode, Status};
+use super::{Cdb, Lun, Residual, Sense, SenseCode, Status, TaskAttribute};
 
 /// A SCSI command with its data, for one logical unit. A clone shares the data.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -12,20 +12,6 @@ pub struct Command {
     pub data_out: Bytes,
     /// The most bytes that the initiator takes in return: the size of its Data-In buffer.
     pub data_in_length: u32,
-}
-
-/// How a command stands to the others of its task set (SAM-5, clause 8.9).
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
-pub enum TaskAttribute {
-    /// In any order among other simple ones.
-    #[default]
-    Simple,
-    /// After all that came before it, before all that comes after it.
-    Ordered,
-    /// Before all that waits.
-    HeadOfQueue,
-    /// While an auto contingent allegiance lasts.
-    Aca,
 }
 
 impl Command {
@@ -54,17 +40,6 @@ pub struct Response {
     /// What came from the device: never more than the command's `data_in_length`.
     pub data_in: Bytes,
     pub residual: Residual,
-}
-
-/// How the transfer differed from what the initiator expected (SAM-5, clause 5.1; RFC 7143, 11.4.5.1), in bytes.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Residual {
-    #[default]
-    Exact,
-    /// So much less was transferred than expected.
-    Underflow(u32),
-    /// So much more would have been transferred, had there been room (Data-In) or data (Data-Out).
-    Overflow(u32),
 }
 
 impl Response {
@@ -98,18 +73,6 @@ impl Response {
     /// The additional sense code, if there is one.
     pub fn sense_code(&self) -> Option<SenseCode> {
         self.sense.as_ref().map(|sense| sense.code)
-    }
-}
-
-impl Residual {
-    /// Of a device that has `transferred` bytes for an initiator that expected `expected`.
-    pub fn between(transferred: usize, expected: usize) -> Self {
-        let bytes = u32::try_from(transferred.abs_diff(expected)).unwrap_or(u32::MAX);
-        match transferred.cmp(&expected) {
-            std::cmp::Ordering::Equal => Self::Exact,
-            std::cmp::Ordering::Less => Self::Underflow(bytes),
-            std::cmp::Ordering::Greater => Self::Overflow(bytes),
-        }
     }
 }
 

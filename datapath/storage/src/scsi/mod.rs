@@ -22,13 +22,14 @@ mod status;
 mod task_management;
 
 pub use cdb::{Cdb, CdbError, Transfer};
-pub use command::{Command, Residual, Response, TaskAttribute};
+pub use command::{Command, Response};
 pub use lun::{Lun, LunError};
 pub use opcode::Opcode;
 pub use sense::{Sense, SenseError, SenseKey};
 pub use sense_code::SenseCode;
 pub use status::{Status, UnknownStatus};
-pub use task_management::{TaskAnswer, TaskFunction, TaskManagement};
+pub use task_management::TaskManagement;
+pub use twinrail_proto::rail::command::{Residual, TaskAnswer, TaskAttribute, TaskFunction};
 
 /// The number that big-endian bytes spell; at most eight of them.
 pub(crate) fn number(bytes: &[u8]) -> u64 {

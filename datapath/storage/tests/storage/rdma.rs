@@ -16,7 +16,7 @@ use twinrail_datapath_sys::verbs::{
 };
 use twinrail_datapath_sys::{Epoll, Events};
 use twinrail_proto::domain::Rail;
-use twinrail_proto::rail::command::{Attribute, Body, COMMAND_PORT, CommandNumber, Head, Meeting, Place};
+use twinrail_proto::rail::command::{TaskAttribute, Body, COMMAND_PORT, CommandNumber, Head, Meeting, Place};
 use twinrail_storage::commands::Parcel;
 use twinrail_storage::commands::rdma::DataPorts;
 use twinrail_storage::commands::stream::Inbox;
@@ -199,7 +199,7 @@ fn a_stale_key_ends_the_connection_of_who_names_it() {
         lun: [0; 8],
         cdb: [0; 16],
         cdb_length: 16,
-        attribute: Attribute::Simple,
+        attribute: TaskAttribute::Simple,
         data_in_length: 0,
         data_out_length: 65_536,
     };

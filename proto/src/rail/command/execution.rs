@@ -1,5 +1,5 @@
 use super::fields::{Reader, at_most};
-use super::{CommandError, CommandNumber, MAX_CDB, MAX_DATA, MAX_SENSE};
+use super::{CommandError, CommandNumber, MAX_CDB, MAX_DATA, MAX_SENSE, Residual, TaskAttribute};
 
 /// A SCSI command. Its Data-Out buffer is the message's data.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -10,22 +10,11 @@ pub struct Command {
     /// The CDB, padded with zeros, and how long it is (SPC-4, 4.3).
     pub cdb: [u8; MAX_CDB],
     pub cdb_length: u8,
-    pub attribute: Attribute,
+    pub attribute: TaskAttribute,
     /// Bytes of the Data-In buffer: the most that the agent takes in return.
     pub data_in_length: u32,
     /// Bytes of the Data-Out buffer: as long as the message's data.
     pub data_out_length: u32,
-}
-
-/// SAM-5, clause 8.9.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, derive_more::TryFrom)]
-#[try_from(repr)]
-#[repr(u8)]
-pub enum Attribute {
-    Simple = 0,
-    Ordered = 1,
-    HeadOfQueue = 2,
-    Aca = 3,
 }
 
 /// How a command ended. What came from the device is the message's data.
@@ -39,14 +28,6 @@ pub struct Answer {
     pub sense: Vec<u8>,
     /// Bytes of the message's data.
     pub data_in_length: u32,
-}
-
-/// How much less or more than expected was transferred, in bytes (RFC 7143, 11.4.5.1).
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Residual {
-    Exact,
-    Underflow(u32),
-    Overflow(u32),
 }
 
 impl Command {

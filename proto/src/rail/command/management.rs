@@ -1,5 +1,5 @@
 use super::fields::Reader;
-use super::{CommandError, CommandNumber};
+use super::{CommandError, TaskAnswer, TaskFunction};
 
 /// A task management function (SAM-5, clause 7). It acts on what stands before it in the stream, and waits for no credit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -7,36 +7,14 @@ pub struct TaskManagement {
     /// Functions have numbers of their own, from 1 on.
     pub number: u64,
     pub lun: [u8; 8],
-    pub function: Function,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Function {
-    AbortTask(CommandNumber),
-    AbortTaskSet,
-    ClearTaskSet,
-    ClearAca,
-    LunReset,
+    pub function: TaskFunction,
 }
 
 /// How a function ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct TaskAnswer {
+pub struct FunctionAnswer {
     pub number: u64,
-    pub result: FunctionResult,
-}
-
-/// SAM-5, clause 7.1, with what RFC 7143, 11.6.1 adds.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, derive_more::TryFrom)]
-#[try_from(repr)]
-#[repr(u8)]
-pub enum FunctionResult {
-    Complete = 0,
-    NoSuchTask = 1,
-    NoSuchLun = 2,
-    NotSupported = 3,
-    NotAuthorized = 4,
-    Rejected = 5,
+    pub result: TaskAnswer,
 }
 
 /// Something that the agent should know, and that needs no answer.
@@ -53,11 +31,11 @@ pub enum Notice {
 impl TaskManagement {
     pub(super) fn write(&self, into: &mut Vec<u8>) {
         let (kind, about) = match self.function {
-            Function::AbortTask(command) => (1, command.0),
-            Function::AbortTaskSet => (2, 0),
-            Function::ClearTaskSet => (3, 0),
-            Function::ClearAca => (4, 0),
-            Function::LunReset => (5, 0),
+            TaskFunction::AbortTask { tag } => (1, tag),
+            TaskFunction::AbortTaskSet => (2, 0),
+            TaskFunction::ClearTaskSet => (3, 0),
+            TaskFunction::ClearAca => (4, 0),
+            TaskFunction::LunReset => (5, 0),
         };
         into.extend(self.number.to_be_bytes());
         into.extend(self.lun);
@@ -72,11 +50,11 @@ impl TaskManagement {
         fields.skip(7)?;
         let function = match (kind, fields.u64("the command to abort")?) {
             (1, 0) => return Err(CommandError::Unknown { field: "the command to abort", value: 0 }),
-            (1, command) => Function::AbortTask(CommandNumber(command)),
-            (2, 0) => Function::AbortTaskSet,
-            (3, 0) => Function::ClearTaskSet,
-            (4, 0) => Function::ClearAca,
-            (5, 0) => Function::LunReset,
+            (1, command) => TaskFunction::AbortTask { tag: command },
+            (2, 0) => TaskFunction::AbortTaskSet,
+            (3, 0) => TaskFunction::ClearTaskSet,
+            (4, 0) => TaskFunction::ClearAca,
+            (5, 0) => TaskFunction::LunReset,
             (2..=5, command) => return Err(CommandError::Unknown { field: "the command to abort", value: command }),
             _ => return Err(CommandError::Unknown { field: "the function", value: kind.into() }),
         };
@@ -84,7 +62,7 @@ impl TaskManagement {
     }
 }
 
-impl TaskAnswer {
+impl FunctionAnswer {
     pub(super) fn write(&self, into: &mut Vec<u8>) {
         into.extend(self.number.to_be_bytes());
         into.extend([self.result as u8, 0, 0, 0, 0, 0, 0, 0]);

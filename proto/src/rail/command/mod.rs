@@ -6,7 +6,7 @@
 //!     ── Attach ─────────────────────────────▶
 //!     ◀───────────────── Attached | Refused ──
 //!     ── Command + data, TaskManagement ─────▶     within the credits, in order
-//!     ◀────────── Answer + data, TaskAnswer ──     as they end
+//!     ◀────────── Answer + data, FunctionAnswer ──     as they end
 //!     ── Acknowledge ────────────────────────▶     answers up to here need not be kept
 //!     ── Released ───────────────────────────▶     nor these, though one before them is awaited
 //!     ◀────────────────────── Credit, Notice ──
@@ -49,14 +49,16 @@ mod management;
 mod prefix;
 #[cfg(test)]
 mod tests;
+mod scsi;
 mod transfer;
 
 pub use attachment::{Attach, Attached, Credits, RefusalCause, Refused};
 pub use error::CommandError;
-pub use execution::{Answer, Attribute, Command, Residual};
+pub use execution::{Answer, Command};
 use fields::{Reader, at_least};
-pub use management::{Function, FunctionResult, Notice, TaskAnswer, TaskManagement};
+pub use management::{Notice, FunctionAnswer, TaskManagement};
 pub use prefix::{MAGIC, Prefix};
+pub use scsi::{Residual, TaskAnswer, TaskAttribute, TaskFunction};
 pub use transfer::{Fetched, Meeting, Place};
 
 use crate::domain::{AdapterId, Epoch};
@@ -107,7 +109,7 @@ pub enum Body {
     /// The credits are these from now on.
     Credit(Credits),
     TaskManagement(TaskManagement),
-    TaskAnswer(TaskAnswer),
+    TaskAnswer(FunctionAnswer),
     Notice(Notice),
     Acknowledge(Acknowledge),
     Meeting(Meeting),
@@ -141,7 +143,7 @@ enum Kind {
     Answer = 5,
     Credit = 6,
     TaskManagement = 7,
-    TaskAnswer = 8,
+    FunctionAnswer = 8,
     Notice = 9,
     Acknowledge = 10,
     Meeting = 11,
@@ -198,7 +200,7 @@ impl Body {
             Kind::Answer => Self::Answer(Answer::parse(fields, data_length)?),
             Kind::Credit => Self::Credit(Credits::parse(fields)?),
             Kind::TaskManagement => Self::TaskManagement(TaskManagement::parse(fields)?),
-            Kind::TaskAnswer => Self::TaskAnswer(TaskAnswer::parse(fields)?),
+            Kind::TaskAnswer => Self::TaskAnswer(FunctionAnswer::parse(fields)?),
             Kind::Notice => Self::Notice(Notice::parse(fields)?),
             Kind::Acknowledge => Self::Acknowledge(Acknowledge::parse(fields)?),
             Kind::Meeting => Self::Meeting(Meeting::parse(fields)?),

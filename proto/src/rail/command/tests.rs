@@ -16,7 +16,7 @@ fn command() -> Command {
     let mut cdb = [0; MAX_CDB];
     cdb[..6].copy_from_slice(&[0x0a, 0, 0, 8, 1, 0]);
     let (number, lun) = (CommandNumber(7), [0, 3, 0, 0, 0, 0, 0, 0]);
-    Command { number, lun, cdb, cdb_length: 6, attribute: Attribute::Ordered, data_in_length: 16, data_out_length: 512 }
+    Command { number, lun, cdb, cdb_length: 6, attribute: TaskAttribute::Ordered, data_in_length: 16, data_out_length: 512 }
 }
 
 fn answer() -> Answer {
@@ -48,9 +48,9 @@ fn samples() -> Vec<Body> {
         Body::TaskManagement(TaskManagement {
             number: 2,
             lun: [1; 8],
-            function: Function::AbortTask(CommandNumber(7)),
+            function: TaskFunction::AbortTask { tag: 7 },
         }),
-        Body::TaskAnswer(TaskAnswer { number: 2, result: FunctionResult::NoSuchTask }),
+        Body::TaskAnswer(FunctionAnswer { number: 2, result: TaskAnswer::NoSuchTask }),
         Body::Notice(Notice::ArraySlow(1500)),
         Body::Acknowledge(Acknowledge { commands: CommandNumber(7), functions: 2 }),
         Body::Meeting(Meeting { gid: [0xfe; 16], lid: 4, mtu: 5, queue_pair: 0x11_2233, first_packet: 9 }),
@@ -192,7 +192,7 @@ proptest! {
     ) {
         let number = CommandNumber(number);
         let (data_in_length, data_out_length) = lengths;
-        let attribute = Attribute::HeadOfQueue;
+        let attribute = TaskAttribute::HeadOfQueue;
         let command = Command { number, lun, cdb, cdb_length: 12, attribute, data_in_length, data_out_length };
         let answer = Answer { number, status, residual: Residual::Overflow(bytes), sense, data_in_length };
         for body in [Body::Command(command), Body::Answer(answer)] {

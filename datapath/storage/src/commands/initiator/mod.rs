@@ -260,7 +260,7 @@ impl Initiator {
             Body::Attached(it) => self.attached(link, it, now),
             Body::Refused(it) => self.refused(link, it, now),
             Body::Answer(it) if attached => self.answered(link, &it, data, now),
-            Body::TaskAnswer(it) if attached => self.end_function(it.number, convert::result_from_wire(it.result)),
+            Body::TaskAnswer(it) if attached => self.end_function(it.number, it.result),
             Body::Credit(it) if attached => self.window.set_limit(it),
             Body::Notice(it) if attached => self.effects.push(Effect::Notice(it)),
             _ => self.give_up(link, now),

@@ -117,7 +117,6 @@ impl Target {
     }
 
     fn tell_result(&mut self, number: u64, answer: TaskAnswer) {
-        let result = convert::result_to_wire(answer);
-        self.send(Body::TaskAnswer(WireAnswer { number, result }), Bytes::new());
+        self.send(Body::TaskAnswer(WireAnswer { number, result: answer }), Bytes::new());
     }
 }

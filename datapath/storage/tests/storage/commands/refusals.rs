@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use twinrail_proto::domain::{AdapterId, Epoch};
-use twinrail_proto::rail::command::{Acknowledge, Attach, Attribute, Body, Command, CommandNumber, Head, RefusalCause};
+use twinrail_proto::rail::command::{Acknowledge, Attach, TaskAttribute, Body, Command, CommandNumber, Head, RefusalCause};
 use twinrail_proto::rail::{ClusterTag, Incarnation};
 use twinrail_storage::commands::target::{Effect, TargetConfig};
 use twinrail_storage::commands::{Initiator, LinkId, Parcel, Target};
@@ -63,7 +63,7 @@ fn only_the_bound_servers_newest_agent_of_this_epoch_is_admitted() {
 fn command(number: u64) -> Command {
     let mut cdb = [0; 16];
     cdb[0] = 0x88;
-    let (number, attribute) = (CommandNumber(number), Attribute::Simple);
+    let (number, attribute) = (CommandNumber(number), TaskAttribute::Simple);
     Command { number, lun: [0; 8], cdb, cdb_length: 16, attribute, data_in_length: 0, data_out_length: 0 }
 }
 

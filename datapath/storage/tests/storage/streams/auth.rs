@@ -7,7 +7,7 @@ use proptest::prelude::*;
 use rand::rngs::SmallRng;
 use rand::{RngExt, SeedableRng};
 use twinrail_datapath::auth::{Cipher, Demands, HANDSHAKE_LENGTH, Handshake, Policy, StreamAuth};
-use twinrail_proto::rail::command::{Attribute, Body, COMMAND_PORT, Command, CommandNumber, Head};
+use twinrail_proto::rail::command::{TaskAttribute, Body, COMMAND_PORT, Command, CommandNumber, Head};
 use twinrail_storage::commands::Parcel;
 use twinrail_storage::commands::stream::{Inbox, Outbox};
 
@@ -38,7 +38,7 @@ fn writes(auth: StreamAuth, count: u64) -> Vec<Vec<u8>> {
             lun: [0; 8],
             cdb: [0x8a; 16],
             cdb_length: 16,
-            attribute: Attribute::Simple,
+            attribute: TaskAttribute::Simple,
             data_in_length: 0,
             data_out_length: 64,
         };
