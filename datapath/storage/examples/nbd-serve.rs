@@ -11,7 +11,8 @@ use std::io::Read;
 use std::process::ExitCode;
 use std::sync::Arc;
 
-use twinrail_storage::nbd::{Export, MemoryDevice, Offer, Server, ServerConfig};
+use twinrail_storage::block::MemoryDevice;
+use twinrail_storage::nbd::{Export, Offer, Server, ServerConfig};
 
 fn main() -> ExitCode {
     let arguments: Vec<String> = std::env::args().skip(1).collect();

@@ -11,6 +11,7 @@
 //! * Nothing here touches frames. Time, priorities and rails over RDMA come from [`twinrail_datapath`].
 
 pub mod batching;
+pub mod block;
 mod buffer;
 pub mod commands;
 pub mod disks;

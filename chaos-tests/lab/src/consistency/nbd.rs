@@ -207,7 +207,8 @@ fn number64(bytes: &[u8]) -> u64 {
 mod tests {
     use std::sync::Arc;
 
-    use twinrail_storage::nbd::{Export, MemoryDevice, Offer, Server, ServerConfig};
+    use twinrail_storage::block::MemoryDevice;
+    use twinrail_storage::nbd::{Export, Offer, Server, ServerConfig};
 
     use super::*;
 

@@ -7,8 +7,8 @@ use super::passthrough::Passthrough;
 use super::status::{DiskState, Outage};
 use super::unit::Unit;
 use super::write_gate::WriteGate;
+use crate::block::Request;
 use crate::commands::initiator::Timeouts;
-use crate::nbd::Request;
 use crate::scsi::Command;
 use crate::translate::{CommandTag, Patience, Translator};
 

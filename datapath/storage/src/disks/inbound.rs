@@ -6,10 +6,11 @@ use twinrail_datapath_sys::EventFd;
 use twinrail_proto::domain::{DirectorId, LunRules, Rail, RailAddresses};
 
 use super::{Completion, limits};
+use crate::block::{Request, Ticket};
 use crate::commands::initiator::{Home, Timeouts};
 use crate::commands::rdma::DataPorts;
 use crate::lock;
-use crate::nbd::{Loan, Request, Ticket};
+use crate::nbd::Loan;
 use crate::scsi::Command;
 
 /// What the vHBA's thread is told.

@@ -8,7 +8,7 @@ use std::collections::VecDeque;
 use bytes::Bytes;
 use twinrail_datapath::Nanos;
 
-use crate::nbd::{Errno, Request};
+use crate::block::{Errno, Request};
 
 /// A read of the first block may also be the guest's. Its first frame or write is then noticed within this time.
 const PROBE_WAIT: Nanos = 1_000_000_000;

@@ -11,10 +11,10 @@ use super::inbound::Order;
 use super::status::{Counts, Path};
 use super::vhba::{Changed, Shared, VhbaConfig};
 use crate::batching::Batching;
+use crate::block::{Replies, Ticket};
 use crate::commands::Initiator;
 use crate::commands::initiator::Effect;
 use crate::commands::tcp::TcpInitiator;
-use crate::nbd::{Replies, Ticket};
 use crate::polling::{PollPermit, Polling};
 
 const RAILS: u64 = 0;

@@ -11,11 +11,12 @@ use super::passthrough::ScsiDevice;
 use super::status::{Counts, DiskState, Path};
 use super::thread::Thread;
 use super::unit::Unit;
+use crate::block::{BlockDevice, Request, Ticket};
 use crate::commands::initiator::{Home, InitiatorConfig, Timeouts};
 use crate::commands::rdma::DataPorts;
 use crate::commands::tcp::AgentAddresses;
 use crate::lock;
-use crate::nbd::{BlockDevice, Loan, Request, Ticket};
+use crate::nbd::Loan;
 use crate::polling::PollPermit;
 
 /// What a vHBA begins with.

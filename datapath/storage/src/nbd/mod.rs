@@ -16,23 +16,14 @@
 //!   commands for a LUN.
 
 mod client;
-mod device;
 mod engine;
-mod errno;
 mod export;
 pub mod limits;
-#[cfg(feature = "testing")]
-mod memory;
-mod request;
 mod server;
 mod wire;
 
 pub(crate) use client::Client;
-pub use device::{BlockDevice, Replies, Ticket};
 pub use engine::{End, Engine, Output, Tag};
-pub use errno::Errno;
 pub use export::{Export, ExportError, Exports};
-#[cfg(feature = "testing")]
-pub use memory::MemoryDevice;
-pub use request::{Request, Zeroing};
+pub(crate) use server::Connection;
 pub use server::{Loan, Offer, Owner, Server, ServerConfig, ServerError, SocketError};

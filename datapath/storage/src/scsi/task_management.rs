@@ -6,4 +6,3 @@ pub struct TaskManagement {
     pub lun: Lun,
     pub function: TaskFunction,
 }
-

@@ -4,7 +4,7 @@ use bytes::{Bytes, BytesMut};
 
 use super::UnitFacts;
 use super::probe::TRANSFER;
-use crate::nbd::{Errno, Request, Zeroing};
+use crate::block::{Errno, Request, Zeroing};
 use crate::scsi::{Cdb, Command, Response};
 
 /// One NBD request on its way: what of it has not been made into commands yet, and what came back.

@@ -6,7 +6,7 @@ use twinrail_datapath::Nanos;
 
 use super::job::{Job, Piece, Purpose};
 use super::{UnitFacts, Verdict, judge};
-use crate::nbd::{Errno, Request};
+use crate::block::{Errno, Request};
 use crate::scsi::{Command, Residual, Response};
 
 /// How much a unit is given, and for how long one tries.

@@ -1,4 +1,4 @@
-use crate::nbd::Errno;
+use crate::block::Errno;
 use crate::scsi::{Response, Sense, SenseCode, SenseKey, Status};
 
 /// What becomes of a command after its answer.

@@ -16,7 +16,7 @@ use twinrail_datapath_sys::verbs::{
 };
 use twinrail_datapath_sys::{Epoll, Events};
 use twinrail_proto::domain::Rail;
-use twinrail_proto::rail::command::{TaskAttribute, Body, COMMAND_PORT, CommandNumber, Head, Meeting, Place};
+use twinrail_proto::rail::command::{Body, COMMAND_PORT, CommandNumber, Head, Meeting, Place, TaskAttribute};
 use twinrail_storage::commands::Parcel;
 use twinrail_storage::commands::rdma::DataPorts;
 use twinrail_storage::commands::stream::Inbox;

@@ -18,7 +18,7 @@ use fuser::{
 use parking_lot::Mutex;
 use rustix::fs::{AtFlags, CWD, StatxAttributes, StatxFlags, statx};
 use twinrail_datapath::Priority;
-use twinrail_storage::nbd::{self, BlockDevice, Request, Ticket, Zeroing};
+use twinrail_storage::block::{self, BlockDevice, Request, Ticket, Zeroing};
 
 /// The largest write in bytes, equal to the largest transfer of one command.
 const LARGEST_WRITE: u32 = 1 << 20;
@@ -142,7 +142,7 @@ impl Luns {
 
     fn submit_empty(&self, inode: INodeNo, request: Request, reply: ReplyEmpty) {
         let Some(shown) = self.find(inode) else { return reply.error(Errno::EIO) };
-        let answer = move |result: Result<Bytes, nbd::Errno>| match result {
+        let answer = move |result: Result<Bytes, block::Errno>| match result {
             Ok(_) => reply.ok(),
             Err(errno) => reply.error(system(errno)),
         };
@@ -236,7 +236,7 @@ impl Filesystem for Luns {
         if length == 0 {
             return reply.data(&[]);
         }
-        let answer = move |result: Result<Bytes, nbd::Errno>| match result {
+        let answer = move |result: Result<Bytes, block::Errno>| match result {
             Ok(data) => reply.data(&data),
             Err(errno) => reply.error(system(errno)),
         };
@@ -260,7 +260,7 @@ impl Filesystem for Luns {
         if offset.saturating_add(length.into()) > shown.size {
             return reply.error(Errno::ENOSPC);
         }
-        let answer = move |result: Result<Bytes, nbd::Errno>| match result {
+        let answer = move |result: Result<Bytes, block::Errno>| match result {
             Ok(_) => reply.written(length),
             Err(errno) => reply.error(system(errno)),
         };
@@ -310,7 +310,7 @@ fn inode(lun: u16, generation: u64) -> u64 {
 }
 
 /// The numbers of NBD are those of Linux.
-fn system(errno: nbd::Errno) -> Errno {
+fn system(errno: block::Errno) -> Errno {
     Errno::from_i32(errno.to_u32() as i32)
 }
 

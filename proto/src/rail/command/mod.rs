@@ -6,7 +6,7 @@
 //!     ── Attach ─────────────────────────────▶
 //!     ◀───────────────── Attached | Refused ──
 //!     ── Command + data, TaskManagement ─────▶     within the credits, in order
-//!     ◀────────── Answer + data, FunctionAnswer ──     as they end
+//!     ◀────────── Answer + data, TaskAnswer ──     as they end
 //!     ── Acknowledge ────────────────────────▶     answers up to here need not be kept
 //!     ── Released ───────────────────────────▶     nor these, though one before them is awaited
 //!     ◀────────────────────── Credit, Notice ──
@@ -47,16 +47,16 @@ mod execution;
 mod fields;
 mod management;
 mod prefix;
+mod scsi;
 #[cfg(test)]
 mod tests;
-mod scsi;
 mod transfer;
 
 pub use attachment::{Attach, Attached, Credits, RefusalCause, Refused};
 pub use error::CommandError;
 pub use execution::{Answer, Command};
 use fields::{Reader, at_least};
-pub use management::{Notice, FunctionAnswer, TaskManagement};
+pub use management::{FunctionAnswer, Notice, TaskManagement};
 pub use prefix::{MAGIC, Prefix};
 pub use scsi::{Residual, TaskAnswer, TaskAttribute, TaskFunction};
 pub use transfer::{Fetched, Meeting, Place};
@@ -143,7 +143,7 @@ enum Kind {
     Answer = 5,
     Credit = 6,
     TaskManagement = 7,
-    FunctionAnswer = 8,
+    TaskAnswer = 8,
     Notice = 9,
     Acknowledge = 10,
     Meeting = 11,

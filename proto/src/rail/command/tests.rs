@@ -16,7 +16,15 @@ fn command() -> Command {
     let mut cdb = [0; MAX_CDB];
     cdb[..6].copy_from_slice(&[0x0a, 0, 0, 8, 1, 0]);
     let (number, lun) = (CommandNumber(7), [0, 3, 0, 0, 0, 0, 0, 0]);
-    Command { number, lun, cdb, cdb_length: 6, attribute: TaskAttribute::Ordered, data_in_length: 16, data_out_length: 512 }
+    Command {
+        number,
+        lun,
+        cdb,
+        cdb_length: 6,
+        attribute: TaskAttribute::Ordered,
+        data_in_length: 16,
+        data_out_length: 512,
+    }
 }
 
 fn answer() -> Answer {
@@ -45,11 +53,7 @@ fn samples() -> Vec<Body> {
         Body::Command(command()),
         Body::Answer(answer()),
         Body::Credit(CREDITS),
-        Body::TaskManagement(TaskManagement {
-            number: 2,
-            lun: [1; 8],
-            function: TaskFunction::AbortTask { tag: 7 },
-        }),
+        Body::TaskManagement(TaskManagement { number: 2, lun: [1; 8], function: TaskFunction::AbortTask { tag: 7 } }),
         Body::TaskAnswer(FunctionAnswer { number: 2, result: TaskAnswer::NoSuchTask }),
         Body::Notice(Notice::ArraySlow(1500)),
         Body::Acknowledge(Acknowledge { commands: CommandNumber(7), functions: 2 }),

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use twinrail_datapath::Nanos;
-use twinrail_proto::rail::command::{Body, CommandNumber, TaskAnswer as WireAnswer, TaskManagement as WireFunction};
+use twinrail_proto::rail::command::{Body, CommandNumber, FunctionAnswer, TaskManagement as WireFunction};
 
 use super::executions::State;
 use super::functions::{Asked, Managing};
@@ -117,6 +117,6 @@ impl Target {
     }
 
     fn tell_result(&mut self, number: u64, answer: TaskAnswer) {
-        self.send(Body::TaskAnswer(WireAnswer { number, result: answer }), Bytes::new());
+        self.send(Body::TaskAnswer(FunctionAnswer { number, result: answer }), Bytes::new());
     }
 }

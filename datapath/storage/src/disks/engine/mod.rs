@@ -20,9 +20,9 @@ use super::passthrough::Completion;
 use super::prepared::{Probe, Probes, Requested, is_probe};
 use super::status::{Counts, DiskState, Path};
 use super::unit::Unit;
+use crate::block::{Errno, Request};
 use crate::commands::Initiator;
 use crate::commands::initiator::{Attachment, Effect, Timeouts, nobody_took_it, not_replayed, timed_out};
-use crate::nbd::{Errno, Request};
 use crate::scsi::{Command, Response, SenseCode};
 use crate::translate::{CommandTag, Patience};
 

@@ -25,7 +25,8 @@ use bytes::{Buf, BufMut, Bytes, BytesMut};
 
 pub use self::output::Output;
 use super::wire::{FIXED_NEWSTYLE, INIT_PASSWD, NO_ZEROES, OPTION_MAGIC};
-use super::{Errno, Exports, Request, limits};
+use super::{Exports, limits};
+use crate::block::{Errno, Request};
 
 /// Names a request of one client until it is completed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]

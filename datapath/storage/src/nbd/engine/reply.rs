@@ -3,7 +3,7 @@
 use bytes::{BufMut, Bytes};
 
 use super::{Engine, InFlight};
-use crate::nbd::Errno;
+use crate::block::Errno;
 use crate::nbd::wire::{SIMPLE_REPLY_MAGIC, STRUCTURED_REPLY_MAGIC, chunk};
 
 impl Engine {

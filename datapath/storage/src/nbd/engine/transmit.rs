@@ -3,8 +3,9 @@
 use bytes::{Buf, Bytes};
 
 use super::{AfterSkip, End, Engine, InFlight, Phase, Tag};
+use crate::block::{Errno, Request, Zeroing};
 use crate::nbd::wire::{REQUEST_MAGIC, command, flag};
-use crate::nbd::{Errno, Export, Request, Zeroing, limits};
+use crate::nbd::{Export, limits};
 
 /// Magic, flags, type, cookie, offset, length.
 const REQUEST_HEADER: usize = 28;

@@ -9,8 +9,9 @@ use twinrail_datapath::Priority;
 use twinrail_datapath_sys::{EventFd, Interest, awake_ns, wait_ready};
 
 use crate::batching::Batching;
+use crate::block::{BlockDevice, Errno, Ticket};
 use crate::lock;
-use crate::nbd::{BlockDevice, End, Engine, Errno, Exports, Loan, Tag, Ticket};
+use crate::nbd::{End, Engine, Exports, Loan, Tag};
 use crate::polling::SHALLOW;
 
 /// Bytes taken from the socket at once.

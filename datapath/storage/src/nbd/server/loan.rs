@@ -7,7 +7,7 @@ use std::os::fd::{AsFd, BorrowedFd};
 use std::sync::Arc;
 
 use super::Connection;
-use crate::nbd::BlockDevice;
+use crate::block::BlockDevice;
 
 /// The duty to read a client's requests. Dropping it gives that back to the client's thread.
 pub struct Loan {

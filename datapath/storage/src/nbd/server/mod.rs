@@ -16,7 +16,8 @@ pub use self::connection::Connection;
 use self::listen::Listener;
 pub use self::listen::{Owner, SocketError};
 pub use self::loan::Loan;
-use super::{BlockDevice, Export, ExportError, Exports};
+use super::{Export, ExportError, Exports};
+use crate::block::BlockDevice;
 use crate::lock;
 
 /// Where to listen, and who may come.

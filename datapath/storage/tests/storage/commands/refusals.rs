@@ -2,7 +2,9 @@
 
 use bytes::Bytes;
 use twinrail_proto::domain::{AdapterId, Epoch};
-use twinrail_proto::rail::command::{Acknowledge, Attach, TaskAttribute, Body, Command, CommandNumber, Head, RefusalCause};
+use twinrail_proto::rail::command::{
+    Acknowledge, Attach, Body, Command, CommandNumber, Head, RefusalCause, TaskAttribute,
+};
 use twinrail_proto::rail::{ClusterTag, Incarnation};
 use twinrail_storage::commands::target::{Effect, TargetConfig};
 use twinrail_storage::commands::{Initiator, LinkId, Parcel, Target};

@@ -1,6 +1,7 @@
 //! Conversations byte by byte, as the protocol document lays them out.
 
-use twinrail_storage::nbd::{End, Export, MemoryDevice, Request, Zeroing};
+use twinrail_storage::block::{MemoryDevice, Request, Zeroing};
+use twinrail_storage::nbd::{End, Export};
 
 use super::support::{engine, execute, export, hex, option, take_output, to_hex, transmitting, wish};
 

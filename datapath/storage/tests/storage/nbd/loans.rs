@@ -8,7 +8,8 @@ use std::sync::mpsc::{Receiver, Sender, channel};
 use std::time::Duration;
 
 use tempfile::TempDir;
-use twinrail_storage::nbd::{BlockDevice, Export, Loan, Offer, Request, Server, Ticket};
+use twinrail_storage::block::{BlockDevice, Request, Ticket};
+use twinrail_storage::nbd::{Export, Loan, Offer, Server};
 
 use super::support::{attach, bytes, config, error_of, request};
 

@@ -5,7 +5,8 @@ use std::process::{Command, Output};
 use std::sync::Arc;
 
 use tempfile::TempDir;
-use twinrail_storage::nbd::{BlockDevice, Export, MemoryDevice, Offer, Server};
+use twinrail_storage::block::{BlockDevice, MemoryDevice};
+use twinrail_storage::nbd::{Export, Offer, Server};
 
 use super::support::{bytes, config};
 

@@ -2,7 +2,7 @@
 
 use proptest::collection::vec;
 use proptest::prelude::*;
-use twinrail_storage::nbd::{MemoryDevice, Request};
+use twinrail_storage::block::{MemoryDevice, Request};
 
 use super::support::{engine, execute, export, hex, option, request, take_output, transmitting, wish};
 

@@ -1,7 +1,8 @@
 //! Requests that break a rule of the export or of the protocol.
 
 use bytes::Bytes;
-use twinrail_storage::nbd::{End, Engine, Errno, Export, limits};
+use twinrail_storage::block::Errno;
+use twinrail_storage::nbd::{End, Engine, Export, limits};
 
 use super::support::{engine, error_of, export, hex, option, request, take_output, transmitting, wish};
 

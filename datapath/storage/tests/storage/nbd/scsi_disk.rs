@@ -8,7 +8,7 @@ use bytes::Bytes;
 use proptest::collection::vec;
 use proptest::prelude::*;
 use tempfile::TempDir;
-use twinrail_storage::nbd::{MemoryDevice, Request, Ticket, Zeroing};
+use twinrail_storage::block::{MemoryDevice, Request, Ticket, Zeroing};
 use twinrail_storage::san::file::{DiskConfig, LogicalUnit};
 use twinrail_storage::san::{Report, San, Session, Tag};
 use twinrail_storage::scsi::{Command, Lun, Response, Sense, SenseCode, SenseKey, Status};

@@ -9,10 +9,8 @@ use std::sync::mpsc::{Receiver, channel};
 use std::time::{Duration, Instant};
 
 use rustix::fs::{CWD, FileType, Mode, mknodat};
-use twinrail_storage::nbd::{
-    BlockDevice, Export, MemoryDevice, Offer, Owner, Replies, Request, Server, ServerConfig, ServerError, SocketError,
-    Ticket,
-};
+use twinrail_storage::block::{BlockDevice, MemoryDevice, Replies, Request, Ticket};
+use twinrail_storage::nbd::{Export, Offer, Owner, Server, ServerConfig, ServerError, SocketError};
 
 use super::support::{Holding, attach, bytes, config, error_of, export, request};
 

@@ -6,7 +6,8 @@ use std::sync::mpsc::Sender;
 use std::time::Duration;
 
 use bytes::Bytes;
-use twinrail_storage::nbd::{BlockDevice, Engine, Export, Exports, MemoryDevice, Request, ServerConfig, Ticket};
+use twinrail_storage::block::{BlockDevice, MemoryDevice, Request, Ticket};
+use twinrail_storage::nbd::{Engine, Export, Exports, ServerConfig};
 
 /// Bytes from hex; blanks are for reading.
 pub fn hex(text: &str) -> Vec<u8> {

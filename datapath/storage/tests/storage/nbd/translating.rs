@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use twinrail_storage::nbd::{Errno, Request, Zeroing};
+use twinrail_storage::block::{Errno, Request, Zeroing};
 use twinrail_storage::scsi::{Command, Lun, Residual, Response, Sense, SenseCode, SenseKey, Status};
 use twinrail_storage::translate::{CommandTag, Patience, Translator, UnitFacts, Unmap, Verdict, WriteSame, judge};
 

@@ -7,7 +7,7 @@ use proptest::prelude::*;
 use rand::rngs::SmallRng;
 use rand::{RngExt, SeedableRng};
 use twinrail_datapath::auth::{Cipher, Demands, HANDSHAKE_LENGTH, Handshake, Policy, StreamAuth};
-use twinrail_proto::rail::command::{TaskAttribute, Body, COMMAND_PORT, Command, CommandNumber, Head};
+use twinrail_proto::rail::command::{Body, COMMAND_PORT, Command, CommandNumber, Head, TaskAttribute};
 use twinrail_storage::commands::Parcel;
 use twinrail_storage::commands::stream::{Inbox, Outbox};
 

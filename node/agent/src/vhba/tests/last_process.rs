@@ -7,7 +7,7 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 use std::sync::Arc;
 
-use twinrail_storage::nbd::MemoryDevice;
+use twinrail_storage::block::MemoryDevice;
 
 use super::{succeeds, until};
 use crate::vhba::files::{DiskFile, Files};

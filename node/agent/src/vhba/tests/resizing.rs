@@ -1,6 +1,6 @@
 //! A loop device grows while writes are in flight.
 
-use twinrail_storage::nbd::MemoryDevice;
+use twinrail_storage::block::MemoryDevice;
 
 use super::*;
 use crate::vhba::files::{DiskFile, Files};
@@ -13,7 +13,7 @@ fn the_new_blocks_are_readable_at_once() {
     let files = Files::mount(&directory.path().join("disks"), "resizing").unwrap();
     let memory = Arc::new(MemoryDevice::new((MEBIBYTES << 20) as usize));
     let data = vec![7; (MEBIBYTES << 20) as usize].into();
-    memory.execute(&twinrail_storage::nbd::Request::Write { offset: 0, data, fua: false }).unwrap();
+    memory.execute(&twinrail_storage::block::Request::Write { offset: 0, data, fua: false }).unwrap();
     let disk = DiskFile { generation: 1, name: "resizing".into(), size: 1 << 20, read_only: false, device: memory };
     let file = files.show(0, disk.clone());
     let device = loops::attach(&file, 512, false).unwrap();

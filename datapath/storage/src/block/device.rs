@@ -2,8 +2,8 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use super::server::Connection;
-use super::{Errno, Loan, Request, Tag};
+use super::{Errno, Request};
+use crate::nbd::{Connection, Loan, Tag};
 
 /// What stands behind an export.
 pub trait BlockDevice: Send + Sync {
@@ -28,7 +28,7 @@ enum To {
 }
 
 impl Ticket {
-    pub(super) fn new(connection: Arc<Connection>, tag: Tag) -> Self {
+    pub(crate) fn new(connection: Arc<Connection>, tag: Tag) -> Self {
         Self { to: Some(To::Client(connection, tag)) }
     }
 

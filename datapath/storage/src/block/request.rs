@@ -35,7 +35,7 @@ impl Request {
     }
 
     /// Bytes that the request or its answer holds in memory.
-    pub(super) fn held(&self) -> usize {
+    pub(crate) fn held(&self) -> usize {
         match self {
             Self::Read { length, .. } => *length as usize,
             Self::Write { data, .. } => data.len(),
