@@ -24,8 +24,24 @@ fn addresses_leave_the_lan_and_the_server_alone() -> Result<()> {
         cli.run(&format!("vnic update shop/www --route 192.0.2.0/24@{LAN_HOST} --wait"))?;
         only_the_vnic_answers(lab, cli, "s2")?;
         another_vnic_cannot_claim_the_address(lab, cli)?;
+        a_copy_stays_off_the_server_of_the_original(cli)?;
+        a_server_that_disables_ipv6_can_take_the_profile(lab, cli)?;
         a_move_does_not_probe(lab, cli)
     })
+}
+
+fn a_copy_stays_off_the_server_of_the_original(cli: &Cli) -> Result<()> {
+    cli.run(&format!("profile create copy --vnic test,lan=prod,mac-pool=macs,vlan=99,address={ADDRESS}/24"))?;
+    cli.must_fail("profile deploy copy --server s2", "copy/test is in 10.70.0.0/24 on VLAN 99 of LAN prod")?;
+    Ok(())
+}
+
+fn a_server_that_disables_ipv6_can_take_the_profile(lab: &Lab, cli: &Cli) -> Result<()> {
+    lab.script("s1", "cd /proc/sys/net/ipv6/conf; echo 1 | tee all/disable_ipv6 default/disable_ipv6")?;
+    cli.run(&format!("vnic update shop/www --address {ADDRESS}/24 --address fd99::10/64 --wait"))?;
+    cli.run("profile move shop --server s1")?;
+    ensure!(lab.script("s1", "ip address show dev www")?.contains("fd99::10/64"), "the address is missing");
+    cli.run("profile move shop --server s2").map(drop)
 }
 
 fn another_vnic_cannot_claim_the_address(lab: &Lab, cli: &Cli) -> Result<()> {

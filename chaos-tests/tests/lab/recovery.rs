@@ -40,8 +40,36 @@ fn a_service_that_exits_is_not_running_and_a_stop_leaves_no_process() -> Result<
         cli.run_all(["profile start shop", "profile start shop"])?;
         site.wait_for_starts(lab, &["s1"; 3])?;
         cli.run("profile restart shop")?;
-        site.wait_for_starts(lab, &["s1"; 4])
+        site.wait_for_starts(lab, &["s1"; 4])?;
+        a_neighbour_does_not_pass_the_check(lab, cli)
     })
+}
+
+/// Both services listen on all addresses. The second one cannot, but keeps a process.
+fn a_neighbour_does_not_pass_the_check(lab: &mut Lab, cli: &Cli) -> Result<()> {
+    let script = lab.run_dir().join("s2/greedy");
+    let start = "setsid sh -c 'busybox httpd -f -p 8099 -h /proc/self; sleep 600' > /dev/null 2>&1 &";
+    lab.script(
+        "s2",
+        &format!(
+            "cat > {0} <<'END'\n#!/bin/sh\n[ $1 = start ] || exit 0\n{start}\nEND\nchmod +x {0}",
+            script.display()
+        ),
+    )?;
+    let keys = "name = 'greedy'\ntimeout_s = 3\nkill_after_s = 1\ncheck = { port = 8099, interval_s = 1 }";
+    let application: toml::Table = format!("{keys}\nscript = '{}'", script.display()).parse()?;
+    set_up_agent(lab, "s2", "", |config| {
+        config["applications"].as_array_mut().expect("a list").push(application.into())
+    })?;
+    cli.run_all([
+        "profile create first --service greedy",
+        "profile create second --service greedy --on-failure nothing",
+    ])?;
+    cli.run("profile deploy first --server s2")?;
+    cli.must_fail("profile deploy second --server s2", "the service of profile first answers at 127.0.0.1:8099")?;
+    let first = cli.json("profile show first")?;
+    ensure!(first["status"]["state"] == "PROFILE_STATE_READY", "{first}");
+    Ok(())
 }
 
 #[test]

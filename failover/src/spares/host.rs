@@ -16,6 +16,8 @@ pub struct Offer {
     pub own_devices: BTreeSet<Name>,
     /// The bytes of memory that profiles may declare. `None`: the agent is too old to report it, and all profiles fit.
     pub memory: Option<u64>,
+    /// Its kernel was built or started without IPv6.
+    pub lacks_ipv6: bool,
 }
 
 impl Offer {
@@ -74,6 +76,10 @@ pub(super) enum Misfit<'a> {
          --device-name {{profile}}-0`"
     )]
     SameDevice(Name, &'a Name),
+    #[error("has a profile with the same subnet on another network: {0}")]
+    Subnet(String),
+    #[error("has no IPv6 in its kernel")]
+    NoIpv6,
     #[error("has profile {1}, which also uses the name {0} there")]
     SameName(&'a Name, &'a Name),
     #[error("would have profiles with {} of memory, but has {}", Memory::roughly(*.0), Memory::roughly(*.1))]
@@ -165,6 +171,12 @@ impl<'a> Host<'a> {
         }
         if let Some(name) = profile.devices().find(|name| offer.own_devices.contains(name)) {
             return Err(Misfit::DeviceName(name));
+        }
+        if let Some(conflict) = self.others(profile).find_map(|other| profile.subnet_conflict(other)) {
+            return Err(Misfit::Subnet(conflict.to_string()));
+        }
+        if offer.lacks_ipv6 && profile.needs_ipv6() {
+            return Err(Misfit::NoIpv6);
         }
         let settings = &profile.application.settings;
         if let Some(other) = self.others(profile).find(|other| settings.is_apart_from(&other.application.settings)) {

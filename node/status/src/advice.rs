@@ -19,6 +19,7 @@ pub fn next_step(reason: Reason, subject: &str) -> String {
 fn template(reason: Reason) -> Option<&'static str> {
     Some(match reason {
         NoQuorum => "Ask another director. If it agrees, start the missing directors or repair the rails.",
+        SubnetConflict => "Move one of the profiles to another server, or give it another subnet.",
         QuorumAtRisk => "Bring the missing directors back, or add a director or witness.",
         DirectorUnreachable => "Check the power, the rails and the twinrail-director service of NAME.",
         NoLease => "Check that NAME and the leader can reach each other's TCP port 7402.",

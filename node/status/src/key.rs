@@ -19,5 +19,6 @@ pub(super) fn is_recorded(key: &ProblemKey) -> bool {
             | UpgradeUnfinalized
             | NotBootstrapped
             | NotJoined
+            | SubnetConflict
     )
 }

@@ -19,6 +19,7 @@ pub mod key;
 pub mod list;
 pub mod luns;
 mod machines;
+mod neighbours;
 pub mod observed;
 mod paths;
 mod planned;
@@ -59,6 +60,7 @@ pub fn detect(state: &State, observed: &Observed) -> Findings {
     dependencies::check(state, observed, &mut findings);
     tokens::check(state, observed.now, &mut findings);
     restrictions::check(state, observed, &mut findings);
+    neighbours::check(state, &mut findings);
     planned::soften(state, observed, &mut findings);
     findings.unobserved = unobserved::Unobserved::find(state, observed);
     machines::merge_roles(state, &mut findings);

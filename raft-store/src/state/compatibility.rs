@@ -82,6 +82,8 @@ pub mod rules {
     pub const POOL_HISTORY: u8 = RELEASE_0_6;
     /// Profiles that ask for a spare inherit the quorum grace of a cluster that cannot lose a director.
     pub const GRACE_OF_SMALL_CLUSTERS: u8 = RELEASE_0_6;
+    /// Profiles that need one subnet on two networks are not put on one server.
+    pub const SUBNET_CONFLICTS: u8 = RELEASE_0_6;
     pub const NEWEST: u8 = super::RULES[0].1;
 }
 

@@ -9,6 +9,7 @@ mod state_golden;
 mod state_grace;
 mod state_limits;
 mod state_luns;
+mod state_neighbours;
 mod state_pools;
 mod state_properties;
 mod state_rejections;

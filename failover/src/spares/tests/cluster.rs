@@ -66,6 +66,7 @@ impl Cluster {
                 "diskless" => _ = offer.applications.insert(name(value), Defined { boots: true, ..Defined::default() }),
                 "uid" => offer.applications.values_mut().for_each(|defined| defined.uid = value.parse().ok()),
                 "defect" => offer.applications.values_mut().for_each(|defined| defined.defect = Some(value.into())),
+                "ipv6" => offer.lacks_ipv6 = value == "off",
                 "device" => _ = offer.own_devices.insert(name(value)),
                 _ => _ = server.labels.insert(key.to_owned(), value.to_owned()),
             }
@@ -119,6 +120,7 @@ fn profile(called: &str, server: &str, options: &[&str]) -> Profile {
             "maintenance" => application.settings.maintenance = true,
             "failed" => service_state.failed_on.extend(to),
             "min50" => vnic.settings.qos = Some(name(key)),
+            "address" => vnic.addresses.push(value.parse().unwrap()),
             "device" => vnic.device_name = to,
             "prepared" => binding.prepared = to.map(|server| Prepared { server, since: Default::default() }),
             "releasing" => binding.phase = BindingPhase::Releasing { to },

@@ -37,6 +37,14 @@ fn the_profiles_of_a_lost_server_share_the_room_that_exists() {
         ("y1, y2 rack=r1, a s1 rack=r1, b y2", "a y2"),
         ("y1, a s1 apart=g, b y1 apart=g", "a: y1 has profile b, from which it is kept apart"),
         ("y1 exclusive=db, a s1 app=db, b y1 app=db", "a: y1 already runs the application db for profile b"),
+        ("y1, a s1 address=10.0.0.5/24, b y1 address=10.0.0.6/24", "a y1"),
+        ("y1 ipv6=off, a s1 address=10.0.0.5/24", "a y1"),
+        ("y1 ipv6=off, a s1 address=fd00::5/64", "a: y1 has no IPv6 in its kernel"),
+        (
+            "y1, a s1 address=10.0.0.5/24, b y1 guarded address=10.0.0.6/24",
+            "a: y1 has a profile with the same subnet on another network: a/a is in 10.0.0.0/24 on LAN prod, and b/b is \
+             in 10.0.0.0/24 on LAN guarded",
+        ),
         ("y1 mbps=40, y2, a s1 min50, b y2", "a y2"),
         ("y1 mbps=40, a s1 min50", "a y1"),
         ("y1, y2, a s1 failed=y1, b y2", "a y2"),

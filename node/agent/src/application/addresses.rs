@@ -163,9 +163,17 @@ pub async fn configure_in_container(vnic: &Adapter, device: &str) -> Result<(), 
 
 async fn change(device: &str, old: &[Object], wanted: &[Object]) -> Result<(), String> {
     restrict_arp(device)?;
+    if wanted.iter().any(|object| !object.is_ipv4) {
+        enable_ipv6(device);
+    }
     // A rule cannot be replaced, so it is deleted and added.
     _ = apply(old.iter().filter(|it| it.kind == "rule" || !wanted.contains(it)), |_| "delete").await;
     apply(wanted.iter(), |it| if it.kind == "rule" { "add" } else { "replace" }).await
+}
+
+/// A server may disable IPv6 for all new devices. If this fails, adding the address fails too, and says why.
+fn enable_ipv6(device: &str) {
+    _ = std::fs::write(format!("/proc/sys/net/ipv6/conf/{device}/disable_ipv6"), "0");
 }
 
 /// Errors are ignored: whatever belonged to a deleted device has gone with it.

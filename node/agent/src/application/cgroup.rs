@@ -31,6 +31,10 @@ impl Cgroup {
         Some(path.trim_start_matches('/')).filter(|path| !path.is_empty()).map(|path| Self(root.join(path)))
     }
 
+    pub fn name(&self) -> Option<String> {
+        Some(self.0.file_name()?.to_str()?.to_owned())
+    }
+
     /// Ends the processes that a stop has left: with SIGTERM, and after `patience` with SIGKILL.
     pub async fn drain(&self, patience: Duration) -> Result<(), String> {
         if self.empties_within(EXITS_WITHIN).await {

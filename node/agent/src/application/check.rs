@@ -28,8 +28,12 @@ pub enum Failure {
     Checker(String),
 }
 
-/// `variables`: the environment of a command.
-pub async fn run(check: &CheckConfig, address: Option<IpAddr>, variables: &[(&str, String)]) -> Result<(), Failure> {
+/// `variables`: the environment of a command. Returns the socket that has answered, if it is known to be on this server.
+pub async fn run(
+    check: &CheckConfig,
+    address: Option<IpAddr>,
+    variables: &[(&str, String)],
+) -> Result<Option<SocketAddr>, Failure> {
     let limit = Duration::from_secs(check.timeout_s);
     let deadline = Instant::now() + limit;
     let silent =
@@ -43,7 +47,7 @@ pub async fn run(check: &CheckConfig, address: Option<IpAddr>, variables: &[(&st
             let mut command = Command::new(program);
             command.args(arguments).envs(variables.iter().cloned()).current_dir("/");
             reset_inherited_settings(command.as_std_mut());
-            run_tool(&mut command, "", after(limit)).await.map(drop).map_err(|failure| match failure.ending {
+            run_tool(&mut command, "", after(limit)).await.map(|_| None).map_err(|failure| match failure.ending {
                 Ending::NotRun => Failure::Checker(failure.to_string()),
                 Ending::Exited(Some(status)) if NOT_EXECUTED.contains(&status) => Failure::Checker(failure.to_string()),
                 Ending::Exited(Some(status)) => answered(status, failure.to_string()),
@@ -53,20 +57,27 @@ pub async fn run(check: &CheckConfig, address: Option<IpAddr>, variables: &[(&st
         CheckTarget::Port(address, port) => {
             let socket = SocketAddr::new(address, port);
             let connected = timeout_at(deadline, TcpStream::connect(socket)).await.map_err(|_| silent(&socket))?;
-            connected.map(drop).map_err(|error| not_connected(&socket, &error))
+            connected.map(|stream| local_peer(&stream)).map_err(|error| not_connected(&socket, &error))
         }
         CheckTarget::Url(url) => {
             let sockets = resolve(&url, deadline).await?;
             let connected = timeout_at(deadline, TcpStream::connect(&sockets[..])).await.map_err(|_| silent(&url))?;
             let stream = connected.map_err(|error| not_connected(&url, &error))?;
+            let peer = local_peer(&stream);
             match get(&url, stream, deadline).await.ok_or_else(|| silent(&url))? {
                 // A redirection counts as a success, and is not followed.
-                Ok(status) if status.is_success() || status.is_redirection() => Ok(()),
+                Ok(status) if status.is_success() || status.is_redirection() => Ok(peer),
                 Ok(status) => Err(answered(status.as_u16().into(), format!("{url}: HTTP status {}", status.as_u16()))),
                 Err(error) => Err(Failure::Service(format!("{url}: no HTTP response ({error})"))),
             }
         }
     }
+}
+
+/// The kernel connects to one of its own addresses from that same address.
+fn local_peer(stream: &TcpStream) -> Option<SocketAddr> {
+    let (own, peer) = (stream.local_addr().ok()?, stream.peer_addr().ok()?);
+    (peer.ip() == own.ip() || peer.ip().is_loopback()).then_some(peer)
 }
 
 async fn resolve(url: &Uri, deadline: Instant) -> Result<Vec<SocketAddr>, Failure> {
@@ -96,7 +107,7 @@ mod tests {
     async fn check(keys: &str) -> String {
         let variables = [("TWINRAIL_PROFILE", "shop".to_owned())];
         match run(&toml::from_str(keys).unwrap(), None, &variables).await {
-            Ok(()) => "passed".to_owned(),
+            Ok(_) => "passed".to_owned(),
             Err(Failure::Service(text)) => format!("failed: {text}"),
             Err(Failure::Starting(text)) => format!("starting: {text}"),
             Err(Failure::Checker(text)) => format!("unusable: {text}"),

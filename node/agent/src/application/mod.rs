@@ -28,6 +28,7 @@ mod formatting;
 mod guard;
 mod http_get;
 mod kernel_log;
+mod listeners;
 mod logbook;
 mod logs;
 mod monitor;

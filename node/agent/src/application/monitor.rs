@@ -22,7 +22,7 @@ use super::diagnosis::CheckResults;
 use super::mounts::{await_disks, probe_disks};
 use super::report::read_problem;
 use super::service::{Processes, Service};
-use super::{check, survey};
+use super::{check, listeners, survey};
 use crate::state::system::System;
 
 const WHILE_STARTING: Duration = Duration::from_millis(250);
@@ -36,6 +36,8 @@ pub struct Subject {
     pub service: Service,
     pub logs: PathBuf,
     pub address: Option<IpAddr>,
+    /// Reads the services of the server's other profiles.
+    pub neighbours: Box<dyn Fn() -> Vec<Service> + Send + Sync>,
     pub disks: Vec<PathBuf>,
     pub start_time: Option<SystemTime>,
     /// It has not been seen working since its last start.
@@ -138,11 +140,22 @@ impl Subject {
 
     async fn check(&self) -> Result<(), Failure> {
         let Some(check) = &self.service.config.check else { return Ok(()) };
-        check::run(check, self.address, &self.service.variables()).await.map_err(|failure| match failure {
-            // Nothing else shows that an operating system has booted.
-            Failure::Checker(cause) if self.system.is_some() => Failure::Service(cause),
-            failure => failure,
-        })
+        let answered =
+            check::run(check, self.address, &self.service.variables()).await.map_err(|failure| match failure {
+                // Nothing else shows that an operating system has booted.
+                Failure::Checker(cause) if self.system.is_some() => Failure::Service(cause),
+                failure => failure,
+            });
+        let Some(socket) = answered? else { return Ok(()) };
+        let mut neighbours = (self.neighbours)();
+        // The record of a profile that is leaving may still name the same unit.
+        neighbours.retain(|other| other.cgroup_name(&self.logs) != self.service.cgroup_name(&self.logs));
+        match listeners::neighbour_at(socket, &neighbours, &self.logs).await {
+            Some(other) => Err(Failure::Service(format!(
+                "the service of profile {other} answers at {socket}; let each service listen only on its profile's addresses"
+            ))),
+            None => Ok(()),
+        }
     }
 
     fn describe(&self, failure: &Failure) -> Problem {

@@ -137,6 +137,11 @@ impl Service {
             .or_else(|| Cgroup::named(&format!("twinrail{}-{}", logs.file_name()?.display(), self.profile)))
     }
 
+    /// The last part of the path of the control group that has the service's processes.
+    pub fn cgroup_name(&self, logs: &Path) -> Option<String> {
+        self.config.unit_for(&self.profile).or_else(|| self.cgroup(logs)?.name())
+    }
+
     pub async fn processes(&self, logs: &Path) -> Result<Processes, Problem> {
         let Some(unit) = self.config.unit_for(&self.profile) else {
             let running = Processes::Running { invocation: String::new() };

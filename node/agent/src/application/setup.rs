@@ -71,6 +71,12 @@ impl Setup {
         files.filter_map(|it| it.file_name().to_str()?.strip_suffix(".json")?.parse().ok()).collect()
     }
 
+    fn other_services(own_record: &Path) -> Vec<Service> {
+        let directory = own_record.parent().unwrap_or(own_record);
+        let records = Self::profiles(directory).into_iter().map(|profile| Self::load(directory, &profile));
+        records.filter(|record| record.file != own_record).filter_map(|record| record.service).collect()
+    }
+
     pub fn has_addresses(&self, plan: &Plan) -> bool {
         self.nics.len() == plan.nics.len() && plan.nics.iter().all(|it| self.has_nic(it))
     }
@@ -118,7 +124,9 @@ impl Setup {
         let addresses = self.nics.values().flat_map(|(nic, _)| &nic.addresses).map(|address| address.ip());
         let addresses: Vec<IpAddr> = addresses.collect();
         let original = service.addresses.split(' ').flat_map(str::parse).find(|ip| addresses.contains(ip));
+        let own_record = self.file.clone();
         Some(Subject {
+            neighbours: Box::new(move || Self::other_services(&own_record)),
             address: original.or(addresses.first().copied()),
             service,
             logs: self.directory().to_owned(),

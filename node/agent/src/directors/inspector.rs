@@ -23,7 +23,7 @@ use twinrail_proto::grpc::v1::Reason;
 use super::flushes::Flushes;
 use crate::application;
 use crate::vhba::usage::{Use, uses};
-use crate::vnic::problems::is_vnic;
+use crate::vnic::problems::{has_ipv6, is_vnic};
 
 /// How long to wait for the device daemon to report a vHBA that has just been assigned.
 const REPORTED_WITHIN: Duration = Duration::from_secs(1);
@@ -57,12 +57,20 @@ impl Inspector {
 
     /// `has`: the adapters that are assigned to this server.
     pub async fn inspect(&self, inspection: Inspection, has: &[HeldAdapter]) -> InspectionResult {
-        let Inspection { number, disks, flush, force, device_names, service, uid, before_stop, taps, log } = inspection;
+        let Inspection { number, disks, flush, force, device_names, service, uid, before_stop, taps, log, needs_ipv6 } =
+            inspection;
         if let Some(query) = log {
             let log = Some(self.applications.logbooks.read(query).await);
             return InspectionResult { number, log, ..InspectionResult::default() };
         }
         let mut findings = taken_names(device_names, has);
+        if needs_ipv6 && !has_ipv6() {
+            findings.push(finding(
+                0,
+                Reason::AddressFailed,
+                "the profile has an IPv6 address, but the kernel has no IPv6".to_owned(),
+            ));
+        }
         let open = taps.into_iter().filter(|(_, tap)| port_state(tap) == Some(UplinkState::Up));
         let advice = "shut it down, move it with --live, or abort its migration";
         findings.extend(

@@ -81,6 +81,7 @@ impl Runner {
             defined: self.applications.defined(),
             watchdog: self.applications.shared.watchdog.lock().clone(),
             own_devices: self.own_devices.clone(),
+            lacks_ipv6: !crate::vnic::problems::has_ipv6(),
             memory_bytes: Some(total_memory().saturating_sub(self.reserved_memory.bytes())),
             ca_progress: self.keys.ca_progress().filter(|_| self.daemon.has_followed_orders()),
             rail_mbps: self.rail_speeds.slower(),

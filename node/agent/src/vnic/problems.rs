@@ -23,6 +23,12 @@ pub fn own_devices(has: &[HeldAdapter]) -> Vec<String> {
     own.take(MAX_OWN_DEVICES).map(str::to_owned).collect()
 }
 
+/// False after `ipv6.disable=1` on the kernel's command line. The setting `disable_ipv6` does not count, because the agent
+/// enables IPv6 on a vNIC that needs it.
+pub fn has_ipv6() -> bool {
+    std::path::Path::new("/proc/sys/net/ipv6").exists()
+}
+
 pub fn is_vnic(has: &[HeldAdapter], device: &str) -> bool {
     has.iter().any(|adapter| !adapter.mac.is_empty() && adapter.name == device)
 }

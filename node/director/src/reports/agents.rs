@@ -316,6 +316,7 @@ impl AgentHub {
             }
             agent.offer.own_devices = report.own_devices.iter().filter_map(|name| name.parse().ok()).collect();
             agent.offer.memory = report.memory_bytes;
+            agent.offer.lacks_ipv6 = report.lacks_ipv6;
             agent.watchdog =
                 report.watchdog.chars().filter(|letter| !letter.is_control()).take(LONGEST_VERSION).collect();
             agent.prepared = report.prepared;

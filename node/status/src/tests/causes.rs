@@ -1,9 +1,11 @@
 //! Each fault is listed once, at its cause.
 
 use twinrail_failover::Moment;
-use twinrail_proto::domain::{AdapterId, Director, DirectorId, Rail, ResourceKind};
+use twinrail_proto::domain::{
+    AdapterId, Director, DirectorId, Rail, ResourceKind, Revision, VlanId, VlanMode, VnicSettings,
+};
 use twinrail_proto::grpc::v1::Reason;
-use twinrail_raft_store::state::{Operation, ServiceAction, State};
+use twinrail_raft_store::state::{Command, Operation, ServiceAction, State, VnicSpec, Vocabulary};
 
 use super::list::settled;
 use super::{apply, cluster, deploy, healthy, key, name};
@@ -117,6 +119,21 @@ fn a_replaced_director_is_a_problem_until_it_has_its_uplinks() {
 fn a_claim_to_the_address_of_another_vnic_is_listed_at_the_claimant() {
     let claim = Claim { claimant: VNICS[1], address: [10, 0, 0, 7].into(), owner: VNICS[0] };
     assert_eq!(after(|observed| observed.claims.push(claim)), ["Warning profiles/b/vnics/b AddressClaimed b"]);
+}
+
+#[test]
+fn profiles_that_an_earlier_release_put_together_are_listed_if_their_subnets_conflict() {
+    let mut state = cluster();
+    for (profile, vlan) in [("a", VlanMode::Native), ("b", VlanMode::Access(VlanId::new(99).unwrap()))] {
+        let vnic = state.profiles()[&name(profile)].value.vnics[&name(profile)].clone();
+        let spec = VnicSpec::new(VnicSettings { vlan, ..vnic.settings }, vnic.mac_source);
+        let spec = VnicSpec { addresses: vec!["10.9.0.5/24".parse().unwrap()], ..spec };
+        let operation = Operation::UpdateVnic { profile: name(profile), name: name(profile), spec, if_match: None };
+        let rules = Vocabulary::RELEASE_0_5.rules();
+        let command = Command { request_id: None, at: 1, actor: "test".to_owned(), intent: 0, rules, operation };
+        state.apply(Revision(state.revision().0 + 1), &command).unwrap();
+    }
+    assert_eq!(settled(&detect(&state, &healthy(&state))), ["Warning servers/s1 SubnetConflict a b"]);
 }
 
 #[test]

@@ -41,6 +41,7 @@ pub(in crate::state) struct Released {
 impl Draft<'_> {
     pub fn finish(mut self, audience: Audience) -> Result<Changes, Rejection> {
         self.check_servers()?;
+        self.check_subnets()?;
         let mut released = self.released();
         released.macs.append(&mut self.rested.macs);
         released.wwns.append(&mut self.rested.wwns);

@@ -12,6 +12,7 @@
 mod adapters;
 mod finish;
 mod servers;
+mod subnets;
 
 use std::collections::BTreeSet;
 
@@ -49,6 +50,8 @@ pub(super) struct Draft<'a> {
     pub renamed: Option<(String, String)>,
     /// Identities to quarantine although no adapter of this state had them.
     pub rested: Released,
+    /// The command records a binding that a server already runs, so refusing it would only hide that.
+    pub records_running_profile: bool,
 }
 
 /// What a command changes outside the tables.
@@ -87,6 +90,7 @@ impl<'a> Draft<'a> {
             extras: Extras::default(),
             renamed: None,
             rested: Released::default(),
+            records_running_profile: false,
         }
     }
 

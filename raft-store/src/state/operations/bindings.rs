@@ -126,6 +126,7 @@ pub(super) fn keep(
         displaced.binding = None;
         leave(displaced);
     }
+    draft.records_running_profile = true;
     let binding = Binding { renamed: renamed.clone(), ..Binding::active(server.clone(), Some(since)) };
     draft.edit::<Profile>(profile)?.binding = Some(binding);
     arrive(draft, profile, &[])

@@ -81,6 +81,7 @@ impl Rejection {
             Self::ServerFull { .. } => (ResourceExhausted, "SERVER_FULL"),
             Self::BandwidthExceeded { .. } => (ResourceExhausted, "BANDWIDTH_EXCEEDED"),
             Self::DeviceNameTaken { .. } => (FailedPrecondition, "DEVICE_NAME_TAKEN"),
+            Self::SubnetConflict { .. } => (FailedPrecondition, "SUBNET_CONFLICT"),
             Self::ServerClaimed { .. } => (PermissionDenied, "SERVER_CLAIMED"),
             Self::MachineForgotten { .. } => (PermissionDenied, "MACHINE_FORGOTTEN"),
             Self::KeyRevoked { .. } => (PermissionDenied, "KEY_REVOKED"),
@@ -179,6 +180,7 @@ impl Rejection {
             Self::ServerIsSpare { server, .. }
             | Self::ServerFull { server, .. }
             | Self::DeviceNameTaken { server, .. }
+            | Self::SubnetConflict { server, .. }
             | Self::ServerClaimed { server }
             | Self::FormerName { server, .. }
             | Self::KeyRevoked { server }

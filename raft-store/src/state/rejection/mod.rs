@@ -157,6 +157,11 @@ pub enum Rejection {
     )]
     DeviceNameTaken { server: Name, name: Name, first: String, second: String },
     #[error(
+        "connections on server '{server}' could reach the wrong network: {conflict}; choose another server or another \
+         subnet"
+    )]
+    SubnetConflict { server: Name, conflict: String },
+    #[error(
         "server '{server}' was claimed by another machine; to replace that machine, run `twinrail server update \
          {server} --forget-machine`"
     )]

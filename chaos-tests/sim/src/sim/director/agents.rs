@@ -79,7 +79,7 @@ impl Director {
 
     pub(super) fn running_agents(&self, ctx: &Context) -> spares::Agents {
         let applications = BTreeMap::from([(SERVICE.parse().expect("a name"), spares::Defined::default())]);
-        let offer = spares::Offer { applications, own_devices: BTreeSet::new(), memory: None };
+        let offer = spares::Offer { applications, ..Default::default() };
         self.agents.attached.keys().map(|it| (ctx.names.servers[usize::from(*it)].clone(), offer.clone())).collect()
     }
 

@@ -123,9 +123,15 @@ async fn assess_server(cluster: &Cluster, server: &Name, impact: &OnServer, mode
 
 /// What keeps the target of a move from taking the profile.
 pub(super) async fn assess_target(cluster: &Cluster, planned: &Move, deadline: Instant) -> Vec<Disruption> {
-    let Move { profile: _, to, device_names, service, uid } = planned;
+    let Move { profile: _, to, device_names, service, uid, needs_ipv6 } = planned;
     let service = service.as_ref().map(Name::to_string).unwrap_or_default();
-    let inspection = Inspection { device_names: device_names.clone(), service, uid: *uid, ..Inspection::default() };
+    let inspection = Inspection {
+        device_names: device_names.clone(),
+        service,
+        uid: *uid,
+        needs_ipv6: *needs_ipv6,
+        ..Inspection::default()
+    };
     let answer = inspect_until(cluster, to, inspection, deadline).await;
     if answer.contact() == Contact::Inspected {
         return of_findings(cluster, to, answer.findings);

@@ -60,6 +60,7 @@ pub struct Move {
     pub service: Option<Name>,
     /// The user ID that the service must have.
     pub uid: Option<u32>,
+    pub needs_ipv6: bool,
 }
 
 impl Move {
@@ -68,7 +69,14 @@ impl Move {
         let named = profile.vnics.values().filter(|it| !profile.application.vm || it.device_name.is_some());
         let device_names = named.map(|it| (it.id.0, profile.device_of(it).to_string())).collect();
         let service = profile.application.service.clone();
-        Self { profile: profile.name.clone(), uid: profile.service_uid(), to: to.clone(), device_names, service }
+        Self {
+            profile: profile.name.clone(),
+            uid: profile.service_uid(),
+            to: to.clone(),
+            device_names,
+            service,
+            needs_ipv6: profile.needs_ipv6(),
+        }
     }
 }
 

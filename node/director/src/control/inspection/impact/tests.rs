@@ -95,7 +95,14 @@ fn a_move_stops_nothing_but_takes_the_disks_and_needs_the_device_names() {
     let device_names = [(1, "eth0".to_owned())].into();
     assert_eq!(
         server.moves,
-        Some(Move { profile: running().name, uid: None, to: name("s2"), device_names, service: None })
+        Some(Move {
+            profile: running().name,
+            uid: None,
+            to: name("s2"),
+            device_names,
+            service: None,
+            needs_ipv6: false
+        })
     );
     assert_eq!(Impact::of_release(&Profile { binding: None, ..running() }, None), Impact::default());
 }
