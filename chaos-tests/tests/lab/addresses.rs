@@ -40,7 +40,7 @@ fn a_server_that_disables_ipv6_can_take_the_profile(lab: &Lab, cli: &Cli) -> Res
     lab.script("s1", "cd /proc/sys/net/ipv6/conf; echo 1 | tee all/disable_ipv6 default/disable_ipv6")?;
     cli.run(&format!("vnic update shop/www --address {ADDRESS}/24 --address fd99::10/64 --wait"))?;
     cli.run("profile move shop --server s1")?;
-    ensure!(lab.script("s1", "ip address show dev www")?.contains("fd99::10/64"), "the address is missing");
+    lab.script("s1", "ping -c 1 -W 2 fd99::10").context("a check on the server would not reach the address")?;
     cli.run("profile move shop --server s2").map(drop)
 }
 

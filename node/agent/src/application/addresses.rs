@@ -174,6 +174,11 @@ async fn change(device: &str, old: &[Object], wanted: &[Object]) -> Result<(), S
 /// A server may disable IPv6 for all new devices. If this fails, adding the address fails too, and says why.
 fn enable_ipv6(device: &str) {
     _ = std::fs::write(format!("/proc/sys/net/ipv6/conf/{device}/disable_ipv6"), "0");
+    // Without IPv6 on the loopback device, the service's check could not reach the address.
+    let loopback = "ipv6/conf/lo/disable_ipv6";
+    if std::fs::read_to_string(format!("/proc/sys/net/{loopback}")).is_ok_and(|value| value.trim() != "0") {
+        _ = host_settings::change(loopback, "0");
+    }
 }
 
 /// Errors are ignored: whatever belonged to a deleted device has gone with it.
