@@ -91,7 +91,8 @@ fn every_metric_that_they_name_is_exported_and_the_reference_is_current() -> Res
 
 /// A scrape omits metrics that have no series, so the source code determines how many metrics to wait for.
 fn check_reference(scrape: impl Fn() -> Result<String>) -> Result<()> {
-    let files = ["mod", "cluster", "quality"].map(|name| read(&format!("../director/src/metrics/{name}.rs")));
+    let files =
+        ["mod", "cluster", "quality"].map(|name| read(&format!("../director/src/monitoring/metrics/{name}.rs")));
     let source = files.into_iter().collect::<Result<String>>()?;
     let defined: usize =
         [".gauge(", ".gauges(", ".counters(", ".durations("].iter().map(|it| source.matches(it).count()).sum();

@@ -120,7 +120,11 @@ async fn run_until_told(mut config: DirectorConfig) -> Result<(), DirectorError>
     director.spawn_bulk("port rates", sample_ports(director.core.clone()));
     director.spawn_bulk("history", history::collect(director.core.clone()));
     if let Some(config) = director.core.config.webhook.clone() {
-        director.spawn_bulk("webhook", webhook::notify(director.core.clone(), config));
+        let core = director.core.clone();
+        director.spawn_bulk(
+            "webhook",
+            webhook::notify(core.reports.clone(), core.state.clone(), core.config.cluster.clone(), config),
+        );
     }
     for listener in internal {
         let members = director.core.members.clone();

@@ -1,6 +1,6 @@
 //! Raft between directors: openraft's network over the internal gRPC service, and an early election when the rails show
-//! that the leader has failed. `members` lists the directors, `membership` makes the voters follow that list, `peers`
-//! judges each vote, and `leadership` transfers the leadership.
+//! that the leader has failed. `consensus` has the handles, `proposals` commits commands, `membership` makes the voters
+//! follow the list of directors, `stores` and `peers` judge each vote, and `leadership` transfers the leadership.
 
 pub(super) mod branch;
 mod callers;

@@ -10,6 +10,7 @@ mod client;
 mod event;
 mod outbox;
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -17,11 +18,12 @@ use tokio::time::sleep;
 use twinrail_common::clock;
 use twinrail_common::config::WebhookConfig;
 use twinrail_proto::grpc::v1::Reason;
+use twinrail_raft_store::store::StateView;
 
 use self::event::Event;
 pub use self::event::affected;
 use self::outbox::{Outbox, REPLAY_WINDOW};
-use crate::cluster::core::{Core, SharedCore};
+use crate::reports::handle::Reports;
 use crate::reports::problems::write_severity;
 use crate::serving::traffic::failovers::NewReceipts;
 
@@ -30,24 +32,24 @@ const INTERVAL: Duration = Duration::from_secs(1);
 /// The pause after a failure doubles up to this limit.
 const MAX_RETRY_PAUSE: Duration = Duration::from_secs(30);
 
-pub(crate) async fn notify(core: SharedCore, config: WebhookConfig) {
+pub(crate) async fn notify(reports: Arc<Reports>, state: StateView, cluster: String, config: WebhookConfig) {
     let outbox = Mutex::new(Outbox::new(config.min_severity.map(write_severity).unwrap_or_default()));
-    tokio::join!(observe(&core, &outbox), deliver(&core, &config, &outbox));
+    tokio::join!(observe(&reports, &state, &outbox), deliver(&reports, &cluster, &config, &outbox));
 }
 
-async fn observe(core: &Core, outbox: &Mutex<Outbox>) {
+async fn observe(reports: &Reports, state: &StateView, outbox: &Mutex<Outbox>) {
     let mut receipts = NewReceipts::since(clock::unix_millis().saturating_sub(REPLAY_WINDOW.as_millis() as u64));
     let mut ticks = clock::every(INTERVAL);
     loop {
         ticks.tick().await;
         let now = clock::both();
         let mut outbox = outbox.lock();
-        for event in receipts.take(&core.state.read()).into_iter().filter_map(Event::of_receipt) {
+        for event in receipts.take(&state.read()).into_iter().filter_map(Event::of_receipt) {
             outbox.push(event, now.moment);
         }
-        let list = core.reports.monitor.list(&core.state.read(), true);
-        outbox.observe(&list, core.reports.monitor.is_leading(), now);
-        core.reports
+        let list = reports.monitor.list(&state.read(), true);
+        outbox.observe(&list, reports.monitor.is_leading(), now);
+        reports
             .monitor
             .set_webhook_error(outbox.problem(now.moment).map(|cause| format!("the webhook failed: {cause}")));
         let dropped = outbox.take_dropped();
@@ -57,14 +59,14 @@ async fn observe(core: &Core, outbox: &Mutex<Outbox>) {
     }
 }
 
-async fn deliver(core: &Core, config: &WebhookConfig, outbox: &Mutex<Outbox>) {
+async fn deliver(reports: &Reports, cluster: &str, config: &WebhookConfig, outbox: &Mutex<Outbox>) {
     let mut pause = INTERVAL;
     loop {
         let Some(event) = outbox.lock().next().cloned() else {
             sleep(INTERVAL).await;
             continue;
         };
-        let error = client::post(config, event.body(&core.config.cluster, &core.own)).await.err();
+        let error = client::post(config, event.body(cluster, &reports.own)).await.err();
         let will_retry = error.as_ref().is_some_and(|error| !error.is_permanent());
         if let Some(error) = &error {
             tracing::warn!(event = event.id, %error, will_retry, "cannot deliver an event to the webhook");

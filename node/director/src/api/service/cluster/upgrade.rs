@@ -1,4 +1,4 @@
-//! The start of an upgrade. The leader performs its steps: see `director::rolling_upgrade`.
+//! The start of an upgrade. The leader performs its steps: see `api::rolling_upgrade`.
 
 use std::time::Duration;
 
