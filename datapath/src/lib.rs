@@ -94,7 +94,10 @@ pub use edge::kernel::{mac_of, port_state};
 pub use error::{EdgeError, KernelError, Problem, PublishReport, StartError};
 pub use event::{Event, Events};
 pub use filter::{Filter, RuleMatches};
-pub use kernel::{DatapathKind, GateProof, LeaseGate, beacon_group, beacon_group_v6, remove_remnants, try_programs};
+pub use kernel::{
+    DatapathKind, Exit, GateProof, LeaseGate, Steered, Steering, beacon_group, beacon_group_v6, is_steered,
+    remove_remnants, steer, try_programs,
+};
 pub use lease::{Grant, Lease, Pause, StallGuard};
 pub use link_speed::{DIRECTOR_MACVLANS, SERVER_MACVLANS, link_speed};
 pub use liveness::DownCause;
@@ -114,9 +117,10 @@ pub use server::SteppedServer;
 pub use server::{Carried, ServerAdapter, ServerDatapath, ServerTable};
 pub use tempo::Tempo;
 pub use twinrail_datapath_sys::{
-    InterfaceAddress, LinkTraffic, Notifications, WatchdogDevice, begin_connection, device_of_address,
-    discard_on_close, interface_addresses, interface_index, link_traffic, listen_on_rail, load_kernel, mark_control,
-    mark_control_stream, monotonic_ns, mtu_of_address, passed_listener, remove_moved_links, reset_inherited_settings,
+    InterfaceAddress, LinkTraffic, Notifications, WatchdogDevice, begin_connection, create_namespace,
+    device_of_address, discard_on_close, in_namespace, interface_addresses, interface_index, link_traffic,
+    listen_on_rail, load_kernel, mark_control, mark_control_stream, monotonic_ns, mtu_of_address, namespace_id,
+    passed_listener, remove_moved_links, remove_namespace, reset_inherited_settings,
 };
 pub use waiter::{Bell, Waiter};
 pub use way::{Detour, detour, is_address_missing};

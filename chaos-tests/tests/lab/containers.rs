@@ -18,40 +18,11 @@ const NETWORK: &str = r#"{"cniVersion": "1.0.0", "name": "prod", "type": "twinra
 
 #[test]
 fn a_container_borrows_a_vnic() -> Result<()> {
-    with_vnic(Layout::one_director(1), |lab| {
+    with_vnic(Layout::one_director(1).short_timeouts(), |lab| {
         bad_requests_change_nothing(lab)?;
         add_check_and_delete(lab)?;
-        del_finds_a_namespace_without_a_path(lab)
-    })
-}
-
-#[test]
-fn the_network_configuration_is_applied_or_refused() -> Result<()> {
-    with_vnic(Layout::one_director(1).short_timeouts(), |lab| {
-        let container = container(lab, "options")?;
-        for (code, key, value) in [
-            (2, "runtimeConfig", json!({ "ips": ["10.70.0.20/24", "10.70.0.21/24"] })),
-            (2, "runtimeConfig", json!({ "mac": "02:00:00:00:00:01" })),
-            (2, "args", json!({ "cni": { "ips": ["10.70.0.21"] } })),
-            (7, "runtimeConfig", json!({ "ips": "10.70.0.20" })),
-            (7, "mtu", json!(9000)),
-            (7, "mtu", json!("1400")),
-            (7, "dns", json!("10.70.0.1")),
-        ] {
-            let config = network_with(key, value)?;
-            fail(lab, &container, "ADD", &config, code)?;
-            succeed(lab, &container, "DEL", &config)?;
-        }
-        let mut config: Value = network_with("mtu", json!(1400))?.parse()?;
-        config["dns"] = json!({ "nameservers": [LAN_HOST], "search": ["example.com"] });
-        config["runtimeConfig"] = json!({ "ips": ["10.70.0.20/24", "fd70::20"] });
-        let result = succeed(lab, &container, "ADD", &config.to_string())?;
-        ensure!(result["dns"] == config["dns"], "{result}");
-        lab.kill("s1")?;
-        lab.start("s1")?;
-        lab.cli("s1")?.wait_until("server status", WITHIN, |it| it["ready"] == true)?;
-        container.script("ip link show eth0 | grep 'mtu 1400'")?;
-        reaches_lan(&container)
+        del_finds_a_namespace_without_a_path(lab)?;
+        the_network_configuration_is_applied_or_refused(lab)
     })
 }
 
@@ -87,6 +58,33 @@ fn cnitool_and_podman_use_the_plugin() -> Result<()> {
         shell::run(&mut script)?;
         is_on_host(lab, "s1")
     })
+}
+
+fn the_network_configuration_is_applied_or_refused(lab: &mut Lab) -> Result<()> {
+    let container = container(lab, "options")?;
+    for (code, key, value) in [
+        (2, "runtimeConfig", json!({ "ips": ["10.70.0.20/24", "10.70.0.21/24"] })),
+        (2, "runtimeConfig", json!({ "mac": "02:00:00:00:00:01" })),
+        (2, "args", json!({ "cni": { "ips": ["10.70.0.21"] } })),
+        (7, "runtimeConfig", json!({ "ips": "10.70.0.20" })),
+        (7, "mtu", json!(9000)),
+        (7, "mtu", json!("1400")),
+        (7, "dns", json!("10.70.0.1")),
+    ] {
+        let config = network_with(key, value)?;
+        fail(lab, &container, "ADD", &config, code)?;
+        succeed(lab, &container, "DEL", &config)?;
+    }
+    let mut config: Value = network_with("mtu", json!(1400))?.parse()?;
+    config["dns"] = json!({ "nameservers": [LAN_HOST], "search": ["example.com"] });
+    config["runtimeConfig"] = json!({ "ips": ["10.70.0.20/24", "fd70::20"] });
+    let result = succeed(lab, &container, "ADD", &config.to_string())?;
+    ensure!(result["dns"] == config["dns"], "{result}");
+    lab.kill("s1")?;
+    lab.start("s1")?;
+    lab.cli("s1")?.wait_until("server status", WITHIN, |it| it["ready"] == true)?;
+    container.script("ip link show eth0 | grep 'mtu 1400'")?;
+    reaches_lan(&container)
 }
 
 fn bad_requests_change_nothing(lab: &Lab) -> Result<()> {

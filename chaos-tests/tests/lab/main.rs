@@ -40,6 +40,7 @@ mod membership;
 mod monitoring;
 mod mounts;
 mod moves;
+mod neighbours;
 mod nemesis;
 mod network_problems;
 mod npiv_limits;

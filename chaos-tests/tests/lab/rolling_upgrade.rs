@@ -128,7 +128,14 @@ fn from_0_5_and_back() -> Result<()> {
         cli.run_past_refusal("cluster finalize", "does not support", RETURNS_WITHIN)?;
         cli.wait_until("cluster show", RETURNS_WITHIN, |cluster| cluster["upgradeUnfinalized"].is_null())?;
         ensure!(cli.json("cluster show")?["quorumGrace"] == "604800s", "the cluster did not get the default grace");
-        cli.run("profile update web-1 --description upgraded").map(drop)
+        cli.run("profile update web-1 --description upgraded")?;
+
+        restart_agent_into(lab, &old)?;
+        cli.run("profile create copy --own-network")?;
+        for change in ["profile deploy copy --server s1", "profile update web-1 --own-network --force"] {
+            cli.must_fail(change, "s1 needs a newer agent")?;
+        }
+        restart_agent_into(lab, &new)
     })
 }
 

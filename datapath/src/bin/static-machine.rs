@@ -181,6 +181,7 @@ fn obey(machine: &Machine, table: &mut Table, lease: &AtomicBool, line: &str) ->
                     successors,
                     avoided: Vec::new(),
                     vm: None,
+                    network: None,
                     paused: false,
                 },
             );

@@ -4,6 +4,7 @@
 
 use std::io;
 use std::os::fd::BorrowedFd;
+use std::path::PathBuf;
 use std::sync::Arc;
 
 use twinrail_datapath_sys::{ReceiveQueue, SendQueue};
@@ -19,6 +20,7 @@ pub mod kernel;
 #[cfg(feature = "testing")]
 pub mod memory;
 pub mod monitor;
+pub mod own_network;
 pub(crate) mod pair;
 pub mod probe_port;
 pub(crate) mod rounds;
@@ -121,12 +123,15 @@ pub struct DeviceSpec {
     pub mac: MacAddress,
     pub mtu: Mtu,
     pub vm: Option<vm::VmPort>,
+    /// The file of the network namespace in which the device is. `None`: that of the calling thread.
+    pub network: Option<PathBuf>,
 }
 
 impl DeviceSpec {
     /// Whether a device of this specification can be changed to the other one.
     pub(crate) fn is_same_device(&self, other: &Self) -> bool {
-        self.name == other.name && self.vm.map(|it| it.since) == other.vm.map(|it| it.since)
+        (&self.name, &self.network) == (&other.name, &other.network)
+            && self.vm.map(|it| it.since) == other.vm.map(|it| it.since)
     }
 }
 

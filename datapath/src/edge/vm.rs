@@ -109,7 +109,7 @@ impl Devices for VmDevices {
 
 fn lower(spec: &DeviceSpec) -> DeviceSpec {
     let name = spec.vm.map_or_else(|| spec.name.clone(), |_| format!("{AGENT_END}v{}", spec.adapter.0));
-    DeviceSpec { name, ..*spec }
+    DeviceSpec { name, ..spec.clone() }
 }
 
 fn alias(spec: &DeviceSpec, port: VmPort) -> String {

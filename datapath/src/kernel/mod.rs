@@ -22,6 +22,7 @@ mod firewall;
 mod flights;
 mod lease_gate;
 mod remnants;
+mod steering;
 mod table;
 mod upkeep;
 
@@ -51,6 +52,7 @@ pub(crate) use flights::{KernelFlight, kernel_flights};
 pub use lease_gate::{GateProof, LeaseGate};
 pub use remnants::remove_remnants;
 pub(crate) use remnants::{AGENT_END, PRIORITY, agent_ends, is_silent, silence};
+pub use steering::{Exit, Steered, Steering, is_steered, steer};
 pub(crate) use table::Table;
 
 use crate::auth::Demands;

@@ -13,6 +13,7 @@ use twinrail_proto::domain::AdapterId;
 
 use super::esp::Esp;
 use crate::config::Role;
+use crate::edge::kernel::is_missing;
 use crate::edge::vm::vm_taps;
 use crate::error::KernelError;
 use crate::qos::remove_abandoned_qdiscs;
@@ -57,7 +58,7 @@ impl Claim {
             let ports = interfaces().unwrap_or_default().into_iter().filter(|it| !it.1.starts_with(AGENT_END));
             ports.for_each(|(port, _)| _ = detach_classifier(port, Hook::Ingress, PRIORITY));
         }
-        vnics.values().copied().chain(tunnel).try_for_each(remove_link).map_err(KernelError::Remove)?;
+        vnics.values().copied().chain(tunnel).try_for_each(remove).map_err(KernelError::Remove)?;
         // Without this role's tunnel they would be the other role's.
         if tunnel.is_some() {
             Esp::remove_remnants();
@@ -75,9 +76,14 @@ pub fn remove_remnants(role: Role) -> Result<usize, KernelError> {
     remove_abandoned_qdiscs();
     crate::host_settings::restore();
     if role == Role::Server {
-        vm_taps().into_values().try_for_each(remove_link).map_err(KernelError::Remove)?;
+        vm_taps().into_values().try_for_each(remove).map_err(KernelError::Remove)?;
     }
     claim.remove_remnants()
+}
+
+/// The kernel may be removing it already, with the namespace of its other end.
+fn remove(device: i32) -> io::Result<()> {
+    remove_link(device).or_else(|error| if is_missing(&error) { Ok(()) } else { Err(error) })
 }
 
 pub(super) fn tunnel_name(role: Role) -> &'static str {

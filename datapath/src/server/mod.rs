@@ -54,6 +54,7 @@ use crate::config::{Role, ServerConfig};
 use crate::counters::Counters;
 use crate::driver::{Threads, watch};
 use crate::edge::Devices;
+use crate::edge::own_network::OwnNetworks;
 use crate::edge::vm::VmDevices;
 use crate::error::{EdgeError, Problem, PublishReport, StartError};
 use crate::event::Events;
@@ -109,8 +110,13 @@ impl ServerDatapath {
             devices.keep_only(&[]);
         }
         let devices = kernel.as_ref().map_or(devices, |it| Box::new(Arc::clone(&it.pairs)));
-        let Assembly { from_rails, from_devices, publisher } =
-            assemble(parts, Box::new(VmDevices::new(devices)), kernel, steering, Some(Arc::clone(&edges)))?;
+        let Assembly { from_rails, from_devices, publisher } = assemble(
+            parts,
+            Box::new(VmDevices::new(Box::new(OwnNetworks(devices)))),
+            kernel,
+            steering,
+            Some(Arc::clone(&edges)),
+        )?;
         if let Some(source) = beacon_source {
             let exchange = Arc::downgrade(&publisher.exchange);
             source.subscribe(Box::new(move || exchange.upgrade().iter().for_each(|it| it.wake_fd(1).wake())));

@@ -118,7 +118,8 @@ impl Publisher {
         adapter: ServerAdapter,
         problems: &mut Vec<Problem>,
     ) -> Adapter {
-        let ServerAdapter { id, epoch, mac, further_macs, mtu, name, home, successors, avoided, paused, vm } = adapter;
+        let ServerAdapter { id, epoch, mac, further_macs, mtu, name, home, successors, avoided, paused, vm, network } =
+            adapter;
         let director = |name: &Name| peers.index_of(&Machine::Director(name.clone()));
         let successors = successors.iter().filter(|it| Some(*it) != home.as_ref()).filter_map(director).collect();
         let avoided = avoided.iter().filter_map(director).collect();
@@ -129,7 +130,7 @@ impl Publisher {
             }
             known
         });
-        let mut spec = DeviceSpec { adapter: id, name: name.as_str().into(), mac, mtu, vm };
+        let mut spec = DeviceSpec { adapter: id, name: name.as_str().into(), mac, mtu, vm, network };
         let known = former.find(id);
         let device = known.filter(|it| it.spec.is_same_device(&spec)).and_then(|it| {
             let device = it.device.clone().filter(|device| !device.is_gone())?;

@@ -37,4 +37,6 @@ pub struct ServerAdapter {
     pub paused: bool,
     /// Set if the device is for a virtual machine.
     pub vm: Option<VmPort>,
+    /// The file of the profile's own network namespace, which is created if necessary.
+    pub network: Option<std::path::PathBuf>,
 }

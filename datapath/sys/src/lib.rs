@@ -4,7 +4,8 @@
 //! |---|---|
 //! | time and scheduling | `clock`, `timer`, `event`, `epoll`, `poll`, `thread`, `watchdog`, `kexec` |
 //! | sockets | `socket`, `udp`, `tcp`, `packet`, `batch` (sendmmsg and recvmmsg) |
-//! | network devices | `tap`, `interface`, `ethtool` |
+//! | network devices | `tap`, `interface`, `ethtool`, `namespace` |
+//! | eBPF | `redirect`, `cgroup_program` |
 //! | netlink | `netlink`, `link`, `link_events`, `link_traffic`, `virtual_link`, `moved_link` |
 //! | netlink, other objects | `address`, `route`, `classifier`, `htb`, `xfrm`, `nftables` |
 //! | memory and files | `allocator`, `pages`, `mapped`, `hole` |
@@ -20,6 +21,7 @@ mod activation;
 mod address;
 mod allocator;
 mod batch;
+mod cgroup_program;
 mod classifier;
 mod clock;
 mod epoll;
@@ -36,6 +38,7 @@ mod link_events;
 mod link_traffic;
 mod mapped;
 mod moved_link;
+mod namespace;
 mod netlink;
 pub mod nftables;
 mod packet;
@@ -61,6 +64,7 @@ pub use activation::passed_listener;
 pub use address::{InterfaceAddress, interface_addresses};
 pub use allocator::release_free_memory;
 pub use batch::{BATCH, ReceiveQueue, Received, SendBatch, SendQueue, StrippedTag};
+pub use cgroup_program::{CgroupHook, has_cgroup_program, replace_cgroup_program};
 pub use classifier::{Hook, attach_classifier, attach_first_classifier, detach_classifier, has_classifier};
 pub use clock::{awake_ns, monotonic_ns};
 pub use epoll::{Epoll, Events, Readiness};
@@ -79,6 +83,7 @@ pub use link_events::{LinkEvent, LinkEvents, Notifications};
 pub use link_traffic::{LinkTraffic, link_traffic};
 pub use mapped::MappedWords;
 pub use moved_link::remove_moved_links;
+pub use namespace::{create_namespace, in_namespace, move_link, namespace_cookie, namespace_id, remove_namespace};
 pub use packet::PacketSocket;
 pub use pages::{Buffer, Pages};
 pub use poll::{Interest, Ready, wait_ready};

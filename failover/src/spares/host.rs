@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use twinrail_proto::domain::{Memory, Name, Profile, Server};
+use twinrail_proto::domain::{CopiedAddresses, Digests, Memory, Name, Profile, Server};
 
 /// The servers that are running and have an attached agent.
 pub type Agents = BTreeMap<Name, Offer>;
@@ -18,11 +18,25 @@ pub struct Offer {
     pub memory: Option<u64>,
     /// Its kernel was built or started without IPv6.
     pub lacks_ipv6: bool,
+    /// The agent is too old to give a profile its own network.
+    pub lacks_own_networks: bool,
 }
 
 impl Offer {
     pub fn is_diskless(&self) -> bool {
         self.applications.values().any(|application| application.boots)
+    }
+
+    /// The first file of the profile's application that is not as on the profile's server.
+    pub fn differing_file<'a>(&'a self, profile: &'a Profile) -> Option<&'a str> {
+        let here = &self.applications.get(profile.application.service.as_ref()?)?.digests;
+        let there = &profile.binding.as_ref()?.claims.digests;
+        let are_known = !here.is_empty() && !there.is_empty();
+        there
+            .keys()
+            .chain(here.keys())
+            .find(|file| are_known && here.get(*file) != there.get(*file))
+            .map(String::as_str)
     }
 }
 
@@ -37,6 +51,8 @@ pub struct Defined {
     pub uid: Option<u32>,
     /// It is the operating system that a diskless server boots.
     pub boots: bool,
+    /// Empty if they are not known.
+    pub digests: Digests,
 }
 
 impl Defined {
@@ -72,14 +88,16 @@ pub(super) enum Misfit<'a> {
     #[error("already has a device named {0}")]
     DeviceName(Name),
     #[error(
-        "has the device {0} of profile {1}; give one of the vNICs another name with `twinrail vnic update PROFILE/VNIC \
-         --device-name {{profile}}-0`"
+        "has the device {0} of profile {1}; give one of the profiles --own-network, or its vNIC another name with \
+         `twinrail vnic update PROFILE/VNIC --device-name {{profile}}-0`"
     )]
     SameDevice(Name, &'a Name),
-    #[error("has a profile with the same subnet on another network: {0}")]
+    #[error("has a profile whose addresses clash: {0}; give one of them --own-network")]
     Subnet(String),
     #[error("has no IPv6 in its kernel")]
     NoIpv6,
+    #[error("needs a newer agent for a profile with its own network")]
+    NoOwnNetworks,
     #[error("has profile {1}, which also uses the name {0} there")]
     SameName(&'a Name, &'a Name),
     #[error("would have profiles with {} of memory, but has {}", Memory::roughly(*.0), Memory::roughly(*.1))]
@@ -91,14 +109,16 @@ pub(super) enum Misfit<'a> {
     #[error("is diskless, so it cannot be a shared spare")]
     DisklessShared,
     #[error(
-        "has profile {other}, and traffic within a server bypasses the restrictions of profile {restricted}; to allow \
-         that, give {restricted} a --spare-label that this server has"
+        "has profile {other}, and traffic within a server bypasses the restrictions of profile {restricted}; give \
+         {restricted} --own-network, or to allow that, a --spare-label that this server has"
     )]
     Restricted { other: &'a Name, restricted: &'a Name },
     #[error("cannot run the application {0}: {1}")]
     Unusable(&'a Name, String),
     #[error("has profile {0}, from which it is kept apart")]
     Apart(&'a Name),
+    #[error("differs from the profile's server in {0}; make that the same, or if it is intended, use --to")]
+    Differs(&'a str),
     #[error("has recently failed to run it")]
     FailedBefore,
 }
@@ -123,6 +143,7 @@ pub struct Policies<'a> {
     pub guarantees: BTreeMap<&'a Name, u64>,
     /// The LANs that restrict the traffic of all their vNICs.
     pub restricted_lans: BTreeSet<&'a Name>,
+    pub copies: CopiedAddresses,
 }
 
 /// Which conditions are waived, so that a profile gets a server at all. Each level includes the ones before it.
@@ -172,13 +193,17 @@ impl<'a> Host<'a> {
         if let Some(name) = profile.devices().find(|name| offer.own_devices.contains(name)) {
             return Err(Misfit::DeviceName(name));
         }
-        if let Some(conflict) = self.others(profile).find_map(|other| profile.subnet_conflict(other)) {
+        let is_copy = |adapter, address| self.policies.copies.contains(adapter, address);
+        if let Some(conflict) = self.others(profile).find_map(|other| profile.subnet_conflict(other, is_copy)) {
             return Err(Misfit::Subnet(conflict.to_string()));
         }
         if offer.lacks_ipv6 && profile.needs_ipv6() {
             return Err(Misfit::NoIpv6);
         }
         let settings = &profile.application.settings;
+        if offer.lacks_own_networks && settings.own_network {
+            return Err(Misfit::NoOwnNetworks);
+        }
         if let Some(other) = self.others(profile).find(|other| settings.is_apart_from(&other.application.settings)) {
             return Err(Misfit::Apart(&other.name));
         }
@@ -211,7 +236,10 @@ impl<'a> Host<'a> {
         }
         // Profiles that leave one server together have shared a kernel before.
         for other in self.others(profile).filter(|other| server_of(other) != server_of(profile)) {
-            if let Some(restricted) = [profile, other].into_iter().find(|one| self.needs_own_kernel(one)) {
+            let pair = [profile, other];
+            if pair.iter().all(|one| one.uses_servers_network())
+                && let Some(restricted) = pair.into_iter().find(|one| self.needs_own_kernel(one))
+            {
                 return Err(Misfit::Restricted { other: &other.name, restricted: &restricted.name });
             }
         }
@@ -228,6 +256,9 @@ impl<'a> Host<'a> {
         }
         self.check(profile)?;
         self.check_memory(profile)?;
+        if let Some(file) = self.offer.and_then(|offer| offer.differing_file(profile)) {
+            return Err(Misfit::Differs(file));
+        }
         if self.has_failed(profile) && self.leniency < Leniency::LastResort {
             Err(Misfit::FailedBefore)
         } else {
@@ -272,7 +303,7 @@ impl<'a> Host<'a> {
         let mut vnics = profile.vnics.values().map(|vnic| &vnic.settings);
         let is_restricted =
             vnics.any(|vnic| !vnic.restrictions.is_empty() || self.policies.restricted_lans.contains(&vnic.lan));
-        is_restricted && !profile.application.vm && !has_consented
+        is_restricted && !has_consented
     }
 
     /// Adds those of the profiles that fit on this spare, and returns them.
@@ -319,5 +350,5 @@ fn names(profile: &Profile) -> [&Name; 2] {
 /// A renamed vNIC occupies its old and its new device name.
 fn devices(profile: &Profile) -> impl Iterator<Item = Name> {
     let former = profile.vnics.values().filter_map(|it| profile.binding.as_ref()?.renamed.adapters.get(&it.id));
-    profile.devices().chain(former.cloned())
+    profile.devices().chain(former.filter(|_| !profile.application.settings.own_network).cloned())
 }

@@ -23,7 +23,7 @@ mod watch;
 pub use coverage::{Coverage, Uncovered};
 pub use fleet::{Fleet, TOO_MANY_SERVERS_LOST, is_protected};
 pub use host::{Agents, Defined, Offer, Policies};
-pub use reserve::{Decision, NO_SPARE};
+pub use reserve::{Decision, FILES_DIFFER, NO_SPARE};
 pub use watch::{HUNG_AFTER, LONG_GRACE, Loss, Report, Signs, Verdict, Wait, Watch};
 
 /// The servers that the cluster has lost. `running` has the report of every director that has not failed, and whether

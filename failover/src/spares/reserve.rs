@@ -7,11 +7,13 @@ use std::cmp::Reverse;
 
 use twinrail_proto::domain::{MoveProblem, Name, Priority, Profile};
 
-use super::host::{Host, Leniency, memory_of, server_of};
+use super::host::{Host, Leniency, Misfit, memory_of, server_of};
 use super::matching::{Group, assign};
 
 /// The name of a `twinrail.v1.Reason`.
 pub const NO_SPARE: &str = "REASON_NO_SPARE";
+/// No spare fits, and one of them would but for a file.
+pub const FILES_DIFFER: &str = "REASON_FILES_DIFFER";
 
 /// The number of spares that a problem's text explains. The others are only counted.
 const MAX_EXPLAINED: usize = 4;
@@ -104,10 +106,12 @@ impl<'a> Reserve<'a> {
         dedicated.sort_by_key(|host| !host.occupants.is_empty());
         let shared = self.shared.iter().filter(|host| Some(&host.server.name) != server_of(profile));
         let spares: Vec<&Host<'a>> = dedicated.into_iter().chain(shared).collect();
-        let explain = |host: &&Host<'a>| {
+        let misfit = |host: &&Host<'a>| {
             let check = if host.server.shared_spare { Host::check_as_shared } else { Host::check_as_spare };
-            Some(format!("{} {}", host.server.name, check(host, profile).err()?))
+            check(host, profile).err()
         };
+        let explain = |host: &&Host<'a>| Some(format!("{} {}", host.server.name, misfit(host)?));
+        let differs = spares.iter().take(MAX_EXPLAINED).any(|host| matches!(misfit(host), Some(Misfit::Differs(_))));
         let mut reasons: Vec<String> = spares.iter().take(MAX_EXPLAINED).filter_map(explain).collect();
         reasons.extend((spares.len() > MAX_EXPLAINED).then(|| format!("and {} more", spares.len() - MAX_EXPLAINED)));
         let text = match (spares.is_empty(), self.shared.is_empty()) {
@@ -115,7 +119,7 @@ impl<'a> Reserve<'a> {
             (true, false) => "its own server is the only spare".to_owned(),
             (false, _) => format!("no spare server fits: {}", reasons.join("; ")),
         };
-        MoveProblem { reason: NO_SPARE.to_owned(), text }
+        MoveProblem { reason: if differs { FILES_DIFFER } else { NO_SPARE }.to_owned(), text }
     }
 }
 

@@ -27,7 +27,7 @@ pub mod status;
 mod vhba;
 mod vnic;
 
-pub use application::{Continuity, addresses, unmanaged_units};
+pub use application::{Continuity, addresses, command_in, steer_own_group, unmanaged_units};
 pub use device_daemon::{run_device_daemon, stop_device_daemons};
 pub use error::AgentError;
 pub use run::leave::stop_applications;

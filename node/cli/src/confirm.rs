@@ -63,7 +63,7 @@ pub fn describe(plan: &v1::Outcome, most: usize) -> String {
     let warned = "Warning:";
     let heading_of = |disruption: &v1::Disruption| match disruption.reason() {
         _ if disruption.blocking => blocked,
-        v1::Reason::NotApart => warned,
+        v1::Reason::NotApart | v1::Reason::FilesDiffer => warned,
         _ => disrupted,
     };
     let parts = [disrupted, warned, blocked].into_iter().filter_map(|heading| {

@@ -79,6 +79,7 @@ const EXAMPLES: &[(&str, &str)] = &[
     ("find", "0254.5700.002a"),
     ("find", "naa.5001438000000001"),
     ("profile logs", "db-1 --follow"),
+    ("profile exec", "db-1 -- ip address"),
     ("qos update", "db --no-max"),
     ("qos enforce", "--dry-run"),
     ("template create", "web --vnic eth0,lan=prod,mac-pool=macs,vlan=10"),

@@ -46,7 +46,7 @@ use clap::Subcommand;
 use futures::future::LocalBoxFuture;
 use twinrail_proto::grpc::v1;
 
-pub use commands::{ClusterCommand, DirectorCommand, QosCommand, ServerCommand};
+pub use commands::{ClusterCommand, DirectorCommand, ProfileCommand, QosCommand, ServerCommand};
 pub use completion::complete_if_requested;
 pub use confirm::ask_to_continue;
 pub use help::with_examples;
@@ -56,8 +56,8 @@ pub use output::{render, say, say_unchanged, table};
 pub use text::rough;
 
 use commands::{
-    EventCommand, FailoverCommand, ProblemCommand, ProfileCommand, SanCommand, TaskCommand, TokenCommand, UserCommand,
-    Verb, VhbaCommand, VnicCommand,
+    EventCommand, FailoverCommand, ProblemCommand, SanCommand, TaskCommand, TokenCommand, UserCommand, Verb,
+    VhbaCommand, VnicCommand,
 };
 use failure::Failure;
 use session::Session;

@@ -17,8 +17,17 @@ const MOST_NAMED: usize = 5;
 
 /// Whether a machine with this version may share a cluster with this release. The first releases report no version.
 pub fn can_join(version: &str) -> bool {
-    let mut numbers = version.split('.').map(|number| number.parse::<u32>().unwrap_or(0));
-    (numbers.next(), numbers.next()) >= (Some(0), Some(5))
+    release_of(version) >= (0, 5)
+}
+
+/// An agent of 0.5 would put a profile with its own network on the server's.
+pub fn has_own_networks(version: &str) -> bool {
+    release_of(version) >= (0, 6)
+}
+
+fn release_of(version: &str) -> (u32, u32) {
+    let mut numbers = version.split('.').map(|number| number.parse().unwrap_or(0));
+    (numbers.next().unwrap_or(0), numbers.next().unwrap_or(0))
 }
 
 /// The refusal of a machine that cannot [join](can_join).

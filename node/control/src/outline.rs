@@ -4,7 +4,9 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use twinrail_failover::spares::{Agents, Coverage, Fleet, Policies, Wait};
-use twinrail_proto::domain::{Binding, Director, Lan, MoveProblem, Name, Profile, Resource, ResourceKind, Server};
+use twinrail_proto::domain::{
+    Binding, CopiedAddresses, Director, Lan, MoveProblem, Name, Profile, Resource, ResourceKind, Server,
+};
 use twinrail_raft_store::state::{Event, Link, State, Versioned, reservable};
 
 use crate::Quorum;
@@ -63,8 +65,11 @@ impl<'a> Outline<'a> {
     pub fn fleet(&self, agents: &'a Agents) -> Fleet<'a> {
         let guarantees = self.state.qos_policies().iter().map(|(name, stored)| (name, stored.value.guarantee().into()));
         let restricted = self.lans.iter().filter(|(_, lan)| !lan.limits.restrictions().is_empty());
-        let policies =
-            Policies { guarantees: guarantees.collect(), restricted_lans: restricted.map(|(name, _)| *name).collect() };
+        let policies = Policies {
+            guarantees: guarantees.collect(),
+            restricted_lans: restricted.map(|(name, _)| *name).collect(),
+            copies: CopiedAddresses::among(self.profiles.values().copied()),
+        };
         let reservable = |server: &Name| self.state.link_speed(&Link::ServerRail(server.clone())).map(reservable);
         Fleet::new(self.servers.values().copied(), self.profiles.values().copied(), agents, policies, reservable)
     }

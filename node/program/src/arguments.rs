@@ -132,6 +132,14 @@ pub enum ServerVerb {
     /// Run the device daemon. The agent starts it and passes the configuration on standard input.
     #[command(hide = true)]
     HoldDisks,
+    /// Steer the connections of the calling process's control group. The units of profiles run this when they start.
+    #[command(hide = true)]
+    Steer {
+        /// The directory with the agent's records of applications.
+        records: PathBuf,
+        /// Name of the profile.
+        profile: twinrail_proto::domain::Name,
+    },
 }
 
 impl Command {
@@ -151,6 +159,7 @@ impl Command {
                 !matches!(verb, ServerVerb::Client(_) | ServerVerb::Wait(_))
             }
             Self::Client(cli::Client::Cluster(Backup { .. } | Recover { .. } | Restore { .. })) => true,
+            Self::Client(cli::Client::Profile(cli::ProfileCommand::Exec { .. })) => true,
             _ => is_daemon,
         };
         if is_daemon && options.dry_run() {

@@ -5,6 +5,7 @@ mod arguments;
 mod boot;
 mod cni;
 mod diagnose;
+mod exec;
 mod join;
 mod namespace;
 mod server_status;
@@ -85,6 +86,9 @@ pub fn run(version: &'static str) -> ExitCode {
         Command::Server(ServerArguments { command: Some(ServerVerb::HoldDisks), .. }) => {
             exit_code(run_server(Path::new("/dev/stdin"), agent::run_device_daemon))
         }
+        Command::Server(ServerArguments { command: Some(ServerVerb::Steer { records, profile }), .. }) => {
+            exit_code(steer(&records, &profile))
+        }
         Command::Server(ServerArguments { command: Some(ServerVerb::Client(command)), .. }) => {
             run_client(options, cli::Request::Server(command))
         }
@@ -102,6 +106,9 @@ pub fn run(version: &'static str) -> ExitCode {
             exit_code(on_this_machine(&options, &config, |config| {
                 director::restore(config, &file, ca_file(ca), consent(&options, yes), confirm_off)
             }))
+        }
+        Command::Client(cli::Client::Profile(cli::ProfileCommand::Exec { name, config, command })) => {
+            exit_code(exec::run(&options, &name, config, &command))
         }
         Command::Client(command) => run_client(options, cli::Request::Client(command)),
         Command::Director(_) | Command::Server(_) => unreachable!("clap requires --config or a subcommand"),
@@ -242,6 +249,11 @@ fn get_keys(
         (join::Done::Changed(done), cli::Format::Json) => println!("{:#}", serde_json::json!({ "done": done })),
     }
     Ok(())
+}
+
+fn steer(records: &Path, profile: &twinrail_proto::domain::Name) -> anyhow::Result<()> {
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    runtime.block_on(agent::steer_own_group(records, profile)).map_err(anyhow::Error::msg)
 }
 
 fn run_boot_step(step: boot::Step) -> anyhow::Result<()> {

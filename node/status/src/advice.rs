@@ -19,7 +19,7 @@ pub fn next_step(reason: Reason, subject: &str) -> String {
 fn template(reason: Reason) -> Option<&'static str> {
     Some(match reason {
         NoQuorum => "Ask another director. If it agrees, start the missing directors or repair the rails.",
-        SubnetConflict => "Move one of the profiles to another server, or give it another subnet.",
+        SubnetConflict => "Give one of the profiles --own-network, or move it to another server.",
         QuorumAtRisk => "Bring the missing directors back, or add a director or witness.",
         DirectorUnreachable => "Check the power, the rails and the twinrail-director service of NAME.",
         NoLease => "Check that NAME and the leader can reach each other's TCP port 7402.",
@@ -77,6 +77,7 @@ fn template(reason: Reason) -> Option<&'static str> {
         ProfileUnavailable => "Follow the progress with `twinrail profile show NAME`.",
         ApplicationStopped => "To start it, run `twinrail profile start NAME`.",
         Maintenance => "To end it, run `twinrail profile update NAME --no-maintenance`.",
+        FilesDiffer => "Make the file the same on both servers, or move the profile with `twinrail profile move --to`.",
         NoSpare => "Add or repair a spare server: see `--spare` and `--shared-spare` of `twinrail server update`.",
         GuaranteeSuspended => "Lower a guarantee, move a profile, or run `twinrail cluster rebalance`.",
         PoolExhausted => "Before you create more adapters, add a range with `twinrail pool update NAME`.",

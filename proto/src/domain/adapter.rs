@@ -327,8 +327,9 @@ impl Profile {
         vnic.device_name.clone().unwrap_or_else(default)
     }
 
+    /// The device names that the profile takes on the server's network.
     pub fn devices(&self) -> impl Iterator<Item = Name> {
-        self.vnics.values().map(|it| self.device_of(it))
+        self.vnics.values().filter(|_| !self.application.settings.own_network).map(|it| self.device_of(it))
     }
 
     pub fn prepared(&self) -> Option<&Prepared> {

@@ -46,7 +46,7 @@ pub use adapter::{
 pub use allowed_macs::{AllowedMacs, AllowedMacsError};
 pub use application::{Application, Labels, Mount, MoveProblem, MoveState, OnServerLoss, ProfileMove};
 pub use ca_rotation::{CaMember, CaRotation, CaStep};
-pub use claims::Claims;
+pub use claims::{Claims, Digests, MAX_DIGEST_NAME, MAX_DIGESTS};
 pub use cluster::{AdminState, Director, DirectorRole, Rail, RailAddresses, Server};
 pub use description::{Description, DescriptionError};
 pub use designator::{is_registered, is_worldwide, volume_name};
@@ -60,7 +60,7 @@ pub use lun_record::{FoundLun, LunClaims, LunRecord, LunRule, LunRules};
 pub use memory::{Memory, MemoryError};
 pub use mount_option::{MountOption, MountOptionError};
 pub use name::{Name, NameError};
-pub use neighbours::{AttachedSubnet, SubnetConflict};
+pub use neighbours::{CopiedAddresses, SubnetConflict};
 pub use network::{Mtu, NetworkError, VlanId, VlanMode};
 pub use number::{AdapterId, DirectorId, Epoch, Revision};
 pub use problem::{Acknowledgement, ClusterProblem, ProblemKey, Severity};

@@ -42,6 +42,9 @@ macro_rules! settings_table {
             memory: Memory => memory_bytes,
             #[serde(skip_serializing_if = "Setting::is_unset")]
             priority: Priority => priority,
+            /// The vNICs and the service have a network namespace of their own.
+            #[serde(skip_serializing_if = "Setting::is_unset")]
+            own_network: bool => own_network,
         }
     };
 }

@@ -208,12 +208,12 @@ fn settings() -> impl Strategy<Value = Settings> {
     let grace = prop::option::of((0u32..=1_000_000).prop_map(|seconds| seconds.try_into().unwrap()));
     let after = prop::collection::btree_set(name(), 0..3);
     let parts =
-        (on_failure, prop::option::of(1..=MAX_RESTARTS), prop::option::of(name()), any::<[bool; 2]>(), grace, after);
+        (on_failure, prop::option::of(1..=MAX_RESTARTS), prop::option::of(name()), any::<[bool; 3]>(), grace, after);
     let memory = prop_oneof![Just(0), 1u64 << 20..1 << 50].prop_map(|bytes| Memory::try_from(bytes).unwrap());
     let parts = (parts, memory, prop::sample::select(Priority::ALL.to_vec()));
     parts.prop_map(
         |(
-            (on_failure, max_restarts, apart, [spare_old_server, maintenance], quorum_grace, after),
+            (on_failure, max_restarts, apart, [spare_old_server, maintenance, own_network], quorum_grace, after),
             memory,
             priority,
         )| Settings {
@@ -225,6 +225,7 @@ fn settings() -> impl Strategy<Value = Settings> {
             apart,
             spare_old_server,
             maintenance,
+            own_network,
             after,
         },
     )

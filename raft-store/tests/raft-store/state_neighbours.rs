@@ -31,6 +31,7 @@ fn every_way_onto_a_server_refuses_exactly_the_pairs_that_conflict() {
         let (a, b) = (vnic(one.0, one.1, 40), vnic(other.0, other.1, 41));
         for (before, change) in [
             (format!("profile b vnic:b={b}"), "bind b s1".to_owned()),
+            (format!("profile b vnic:b={b} own-network\nbind b s1"), "update-profile b".to_owned()),
             (format!("profile b vnic:b={b}\nbind b s2"), "release b s1".to_owned()),
             ("profile b\nbind b s1".to_owned(), format!("vnic b/b {b}")),
             ("profile b vnic:b=prod,macs\nbind b s1".to_owned(), format!("update-vnic b/b {b}")),
@@ -50,4 +51,29 @@ fn a_conflict_from_an_earlier_release_blocks_no_change_but_does_not_spread() {
     cluster.run(&format!("update-vnic b/b {}", vnic(1, 0, 41)));
     cluster.run("rename profiles/b copy\nrelease copy s2");
     assert_eq!(cluster.tell("release a s2").unwrap_err().reason(), "SUBNET_CONFLICT");
+}
+
+#[test]
+fn a_copy_stays_away_from_the_routed_clients_of_its_original_unless_one_has_its_own_network() {
+    let [original, copy] = [0, 1].map(|segment| vnic(segment, 0, 40));
+    for (holder, client, expected) in [
+        ("db", "route=default@10.0.2.1", None),
+        ("copy", "route=default@10.0.2.1", Some("SUBNET_CONFLICT")),
+        ("copy", "route=10.0.0.0/25@10.0.2.1", Some("SUBNET_CONFLICT")),
+        ("copy", "route=10.9.0.0/24@10.0.2.1", None),
+        ("copy", "route=default@10.0.2.1 own-network", None),
+        ("own", "route=default@10.0.2.1", None),
+    ] {
+        for [first, second] in [[holder, "client"], ["client", holder]] {
+            let mut cluster = cluster_with(&format!(
+                "profile db vnic:a={original}\nprofile copy vnic:a={copy}\nprofile own vnic:b={} own-network\n\
+                 profile client vnic:b={},{client}\nbind {first} s1",
+                vnic(1, 0, 40).replace("99", "98"),
+                vnic(2, 2, 41)
+            ));
+            let refusal =
+                cluster.tell_unchecked(&format!("bind {second} s1")).err().map(|rejection| rejection.reason());
+            assert_eq!(refusal, expected, "{first}, {second}, {client}");
+        }
+    }
 }

@@ -3,6 +3,7 @@
 mod ansible;
 mod container;
 pub mod example;
+mod own_network;
 mod packages;
 mod postgresql;
 mod three_machines;

@@ -242,6 +242,7 @@ pub fn used(id: u32, epoch: u64, home: Option<usize>) -> ServerAdapter {
         successors: Vec::new(),
         paused: false,
         vm: None,
+        network: None,
     }
 }
 

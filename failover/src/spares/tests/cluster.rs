@@ -4,11 +4,11 @@
 use std::time::Duration;
 
 use twinrail_proto::domain::{
-    AdapterId, Application, Binding, BindingPhase, MacAddress, MacSource, MoveState, Name, OnServerLoss,
-    PendingRelease, Prepared, Priority, Profile, ProfileMove, Server, ServiceState, Vnic, VnicSettings,
+    AdapterId, Application, Binding, BindingPhase, CopiedAddresses, Digests, MacAddress, MacSource, MoveState, Name,
+    OnServerLoss, PendingRelease, Prepared, Priority, Profile, ProfileMove, Server, ServiceState, Vnic, VnicSettings,
 };
 
-use crate::spares::{Agents, Decision, Defined, Fleet, Loss, NO_SPARE, Policies, Report, Verdict};
+use crate::spares::{Agents, Decision, Defined, FILES_DIFFER, Fleet, Loss, NO_SPARE, Policies, Report, Verdict};
 use crate::testing::name;
 
 #[derive(Default)]
@@ -66,6 +66,8 @@ impl Cluster {
                 "diskless" => _ = offer.applications.insert(name(value), Defined { boots: true, ..Defined::default() }),
                 "uid" => offer.applications.values_mut().for_each(|defined| defined.uid = value.parse().ok()),
                 "defect" => offer.applications.values_mut().for_each(|defined| defined.defect = Some(value.into())),
+                "conf" => offer.applications.values_mut().for_each(|defined| defined.digests = digests(value)),
+                "agent" => offer.lacks_own_networks = value == "old",
                 "ipv6" => offer.lacks_ipv6 = value == "off",
                 "device" => _ = offer.own_devices.insert(name(value)),
                 _ => _ = server.labels.insert(key.to_owned(), value.to_owned()),
@@ -79,7 +81,11 @@ impl Cluster {
         let guarantees = self.profiles.iter().flat_map(Profile::adapters).filter_map(|it| Some((it.qos?, 50)));
         let lans = self.profiles.iter().flat_map(Profile::adapters).map(|adapter| adapter.network);
         let restricted_lans = lans.filter(|lan| lan.as_str() == "guarded").collect();
-        let policies = Policies { guarantees: guarantees.collect(), restricted_lans };
+        let policies = Policies {
+            guarantees: guarantees.collect(),
+            restricted_lans,
+            copies: CopiedAddresses::among(self.profiles.iter()),
+        };
         let reservable = |of: &Name| self.servers.iter().find(|it| it.name == *of)?.rail_mbps.map(u64::from);
         Fleet::new(self.servers.iter(), self.profiles.iter(), &self.agents, policies, reservable)
     }
@@ -110,6 +116,8 @@ fn profile(called: &str, server: &str, options: &[&str]) -> Profile {
             "unprotected" => application.on_server_loss = OnServerLoss::Stay,
             "app" => application.service = to,
             "uid" => binding.claims.uid = value.parse().ok(),
+            "conf" => binding.claims.digests = digests(value),
+            "own" => application.settings.own_network = true,
             "apart" => application.settings.apart = to,
             "gib" => application.settings.memory = format!("{value}GiB").parse().unwrap(),
             "high" => application.settings.priority = Priority::High,
@@ -160,6 +168,10 @@ fn profile(called: &str, server: &str, options: &[&str]) -> Profile {
     }
 }
 
+fn digests(version: &str) -> Digests {
+    [("/etc/db.conf".to_owned(), version.parse().unwrap())].into()
+}
+
 pub fn lost(servers: &str, verdict: Verdict) -> Report {
     servers.split(' ').map(|it| (name(it), Loss { verdict, silent: Duration::ZERO, was_heard: true })).collect()
 }
@@ -169,7 +181,7 @@ pub fn show(mut decisions: Vec<Decision<'_>>) -> String {
     let line = |Decision { profile, target }: Decision<'_>| match target {
         Ok(target) => format!("{} {target}", profile.name),
         Err(problem) => {
-            assert_eq!(problem.reason, NO_SPARE);
+            assert_eq!(problem.reason, if problem.text.contains("differs") { FILES_DIFFER } else { NO_SPARE });
             format!("{}: {}", profile.name, problem.text.trim_start_matches("no spare server fits: "))
         }
     };

@@ -42,9 +42,15 @@ fn the_profiles_of_a_lost_server_share_the_room_that_exists() {
         ("y1 ipv6=off, a s1 address=fd00::5/64", "a: y1 has no IPv6 in its kernel"),
         (
             "y1, a s1 address=10.0.0.5/24, b y1 guarded address=10.0.0.6/24",
-            "a: y1 has a profile with the same subnet on another network: a/a is in 10.0.0.0/24 on LAN prod, and b/b is \
-             in 10.0.0.0/24 on LAN guarded",
+            "a: y1 has a profile whose addresses clash: a/a is in 10.0.0.0/24 on LAN prod, and b/b is in 10.0.0.0/24 on \
+             LAN guarded; give one of them --own-network",
         ),
+        ("y1, a s1 own address=10.0.0.5/24, b y1 guarded address=10.0.0.5/24", "a y1"),
+        ("y1 device=eth0, a s1 own device=eth0, b y1 own device=eth0", "a y1"),
+        ("y1 app=db conf=1, y2 app=db conf=2, a s1 app=db conf=2, b y2", "a y2"),
+        ("y1 agent=old, a s1 own, b s1", "a: y1 needs a newer agent for a profile with its own network, b y1"),
+        ("y1 app=db, a s1 app=db conf=2", "a y1"),
+        ("y1 app=db conf=1, a s1 app=db", "a y1"),
         ("y1 mbps=40, y2, a s1 min50, b y2", "a y2"),
         ("y1 mbps=40, a s1 min50", "a y1"),
         ("y1, y2, a s1 failed=y1, b y2", "a y2"),
@@ -65,6 +71,19 @@ fn a_clash_of_device_names_is_reported_with_its_remedy() {
 }
 
 #[test]
+fn only_an_operator_moves_a_profile_to_other_files() {
+    let cluster = Cluster::parse("x1 app=db conf=1, a s1 app=db conf=2");
+    let (fleet, profile) = (cluster.fleet(), &cluster.profiles[0]);
+    let cover = fleet.coverage(&[].into(), |_| None).unwrap().uncovered.remove(0).problem.text;
+    let takeover = show(fleet.decide(&lost("s1", Verdict::Lost), &[].into()));
+    for refusal in [cover, takeover, show(fleet.evacuate(&[profile], None)), fleet.relocate(profile).unwrap_err().text]
+    {
+        assert!(refusal.contains("x1 differs from the profile's server in /etc/db.conf"), "{refusal}");
+    }
+    assert_eq!(show(fleet.evacuate(&[profile], Some(&name("x1")))), "a x1");
+}
+
+#[test]
 fn a_profile_with_restrictions_shares_a_kernel_only_by_consent() {
     for (cluster, fits) in [
         ("y1, a s1 restricted", true),
@@ -73,6 +92,8 @@ fn a_profile_with_restrictions_shares_a_kernel_only_by_consent() {
         ("y1, a s1 guarded, b y1", false),
         ("y1, a s1, b y1 restricted", false),
         ("y1, a s1 restricted vm, b y1", true),
+        ("y1, a s1 restricted own, b y1", true),
+        ("y1, a s1 restricted, b y1 own", true),
         ("y1 zone=a, a s1 restricted zone=a, b y1", true),
         ("y1 zone=a, a s1, b y1 restricted zone=a", true),
         ("y1 zone=a, a s1, b y1 restricted zone=b", false),

@@ -7,7 +7,7 @@ use std::time::Duration;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use twinrail_common::status::reason::problem;
-use twinrail_datapath::{Notifications, interface_index};
+use twinrail_datapath::Notifications;
 use twinrail_proto::grpc::v1::{Problem, Reason};
 
 use super::addresses;
@@ -45,15 +45,16 @@ impl AddressKeeper {
 
 /// Reading the configuration takes several processes, so it is read only after the kernel has announced a change.
 async fn keep(nics: Vec<(Nic, i32)>, reported: watch::Sender<Option<Problem>>) {
-    let notifications = Notifications::subscribe(&GROUPS).ok();
+    let network = nics.first().map(|(nic, _)| nic.network.clone()).unwrap_or_default();
+    let notifications = network.enter(|| Notifications::subscribe(&GROUPS)).ok();
     let mut is_due = true;
     loop {
         tokio::time::sleep(LOOK_EVERY).await;
         is_due |= notifications.as_ref().is_none_or(Notifications::drain);
-        let mut failure = addresses::restrict_arp("all").err();
+        let mut failure = addresses::restrict_servers_arp(&network).err();
         // The kernel announces no change of these settings.
         for (nic, _) in nics.iter().filter(|(nic, index)| is_present(nic, *index)) {
-            _ = addresses::restrict_arp(nic.device.as_str());
+            _ = addresses::restrict_arp(&network, nic.device.as_str());
         }
         if is_due {
             for (nic, index) in &nics {
@@ -82,5 +83,5 @@ async fn restore(nic: &Nic, index: i32) -> Result<(), String> {
 }
 
 fn is_present(nic: &Nic, index: i32) -> bool {
-    interface_index(nic.device.as_str()).is_ok_and(|present| present == index)
+    nic.index().is_ok_and(|present| present == index)
 }

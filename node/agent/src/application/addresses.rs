@@ -9,12 +9,12 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use serde_json::Value;
-use tokio::process::Command;
 use twinrail_datapath::host_settings;
-use twinrail_datapath::{announce_addresses, port_state};
+use twinrail_datapath::{announce_addresses, interface_addresses, port_state};
 use twinrail_proto::domain::{HostAddress, IpNet, IpRoute, UplinkState};
 
-use super::command::{query, tool};
+use super::command::{query_in, tool};
+use super::network::Network;
 use super::plan::Nic;
 use crate::status::Adapter;
 
@@ -37,32 +37,48 @@ struct Object {
 
 /// Changes the configuration from `before` to `after`.
 pub async fn configure(before: Option<&Nic>, after: &Nic) -> Result<(), String> {
-    restrict_arp("all")?;
+    let network = &after.network;
+    restrict_servers_arp(network)?;
     // A gateway is accepted only while its subnet has a route, which may have yielded to one of the server's.
     for address in before.iter().flat_map(|nic| &nic.addresses).filter(|address| after.addresses.contains(address)) {
         // It is the same route as the kernel's, so that it does not appear twice when the address is restored.
         let mut route = subnet_route(after, address.subnet());
         route.arguments += " proto kernel";
         route.arguments.extend(route.is_ipv4.then(|| format!(" src {}", address.ip())));
-        _ = apply([&route].into_iter(), |_| "add").await;
+        _ = apply(network, [&route].into_iter(), |_| "add").await;
     }
-    change(after.device.as_str(), &before.map(objects).unwrap_or_default(), &objects(after)).await?;
+    let changed =
+        change(network, after.device.as_str(), &before.map(objects).unwrap_or_default(), &objects(after)).await;
     for address in &after.addresses {
         yield_to_wider_subnet(after, address.subnet()).await?;
     }
-    Ok(())
+    changed
+}
+
+/// Whether the kernel has at least one of the vNIC's addresses.
+pub fn has_any(nic: &Nic) -> bool {
+    let present = nic.network.enter(interface_addresses).unwrap_or_default();
+    present.iter().any(|found| nic.addresses.iter().any(|address| address.ip() == found.address))
+}
+
+/// A profile's own network has no devices but its vNICs.
+pub fn restrict_servers_arp(network: &Network) -> Result<(), String> {
+    if network.is_own() { Ok(()) } else { restrict_arp(network, "all") }
 }
 
 /// By default Linux answers ARP for any of its addresses on every NIC, with that NIC's MAC, and names any of them in
 /// its requests. The setting of the NIC that sends counts, so the server's own NICs need it too. A stricter value stays.
-pub fn restrict_arp(device: &str) -> Result<(), String> {
+pub fn restrict_arp(network: &Network, device: &str) -> Result<(), String> {
     for (setting, value, sufficient) in [("arp_ignore", "1", &["1", "2", "8"][..]), ("arp_announce", "2", &["2"])] {
         let name = format!("ipv4/conf/{device}/{setting}");
         let path = format!("/proc/sys/net/{name}");
-        if !std::fs::read_to_string(&path).is_ok_and(|present| sufficient.contains(&present.trim())) {
+        if !network.enter(|| std::fs::read_to_string(&path)).is_ok_and(|present| sufficient.contains(&present.trim())) {
             // A vNIC's own settings end with the device.
-            let written =
-                if device == "all" { host_settings::change(&name, value) } else { std::fs::write(&path, value) };
+            let written = if device == "all" {
+                host_settings::change(&name, value)
+            } else {
+                network.enter(|| std::fs::write(&path, value))
+            };
             written.map_err(|error| format!("cannot write {path}: {error}"))?;
         }
     }
@@ -72,15 +88,15 @@ pub fn restrict_arp(device: &str) -> Result<(), String> {
 /// A metric does not help against a longer prefix. If one of the server's own subnets contains the vNIC's, the vNIC's
 /// route leaves the main table.
 async fn yield_to_wider_subnet(nic: &Nic, subnet: IpNet) -> Result<(), String> {
-    if has_wider_subnet(subnet).await? {
+    if has_wider_subnet(nic, subnet).await? {
         // It is already gone if another address has the same subnet.
-        _ = apply([&subnet_route(nic, subnet)].into_iter(), |_| "delete").await;
+        _ = apply(&nic.network, [&subnet_route(nic, subnet)].into_iter(), |_| "delete").await;
     }
     Ok(())
 }
 
-async fn has_wider_subnet(subnet: IpNet) -> Result<bool, String> {
-    let routes = show(subnet.addr().is_ipv4(), &["route", "show", "match", &subnet.to_string()]).await?;
+async fn has_wider_subnet(nic: &Nic, subnet: IpNet) -> Result<bool, String> {
+    let routes = show(&nic.network, subnet.addr().is_ipv4(), &["route", "show", "match", &subnet.to_string()]).await?;
     let is_own_wider_subnet = |route: &Value| {
         let destination = route["dst"].as_str().and_then(|text| text.parse::<IpNet>().ok());
         let is_own = route["metric"].as_u64().is_none_or(|metric| metric < PRIORITY.into());
@@ -93,8 +109,8 @@ async fn has_wider_subnet(subnet: IpNet) -> Result<bool, String> {
 pub async fn restore(nic: &Nic) -> Result<Vec<String>, String> {
     let device = nic.device.as_str();
     let mut restored = Vec::new();
-    if port_state(device) == Some(UplinkState::Down) {
-        tool(Command::new("ip").args(["link", "set", "dev", device, "up"]), "", TIMEOUT).await?;
+    if nic.network.enter(|| Ok(port_state(device))).is_ok_and(|state| state == Some(UplinkState::Down)) {
+        tool(nic.network.command("ip").args(["link", "set", "dev", device, "up"]), "", TIMEOUT).await?;
         restored.push("link up".to_owned());
     }
     restored.extend(missing(nic).await?.iter().map(|object| format!("{} {}", object.kind, object.arguments)));
@@ -108,7 +124,7 @@ pub async fn restore(nic: &Nic) -> Result<Vec<String>, String> {
 async fn missing(nic: &Nic) -> Result<Vec<Object>, String> {
     let mut present = Vec::new();
     for is_ipv4 in nic.addresses.iter().map(|address| address.ip().is_ipv4()).collect::<BTreeSet<_>>() {
-        present.extend(present_objects(nic.device.as_str(), is_ipv4).await?);
+        present.extend(present_objects(&nic.network, nic.device.as_str(), is_ipv4).await?);
     }
     let mut missing: Vec<Object> = objects(nic).into_iter().filter(|object| !present.contains(object)).collect();
     // The kernel adds no route for the subnet of a single address.
@@ -116,7 +132,7 @@ async fn missing(nic: &Nic) -> Result<Vec<Object>, String> {
     for subnet in subnets.filter(|subnet| subnet.prefix_len() < subnet.max_prefix_len()) {
         let route = subnet_route(nic, subnet);
         missing.retain(|object| *object != route);
-        if !present.contains(&route) && !has_wider_subnet(subnet).await? {
+        if !present.contains(&route) && !has_wider_subnet(nic, subnet).await? {
             missing.push(route);
         }
     }
@@ -124,33 +140,45 @@ async fn missing(nic: &Nic) -> Result<Vec<Object>, String> {
 }
 
 /// What the kernel has for one IP version, in the same words as [`objects_of`].
-async fn present_objects(device: &str, is_ipv4: bool) -> Result<Vec<Object>, String> {
-    let text = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
-    let mut objects = Vec::new();
+async fn present_objects(network: &Network, device: &str, is_ipv4: bool) -> Result<Vec<Object>, String> {
+    let mut objects = present_rules(network, is_ipv4).await?;
     let mut add = |kind, arguments| objects.push(Object { is_ipv4, kind, arguments });
-    let links = show(is_ipv4, &["address", "show", "dev", device]).await?;
+    let links = show(network, is_ipv4, &["address", "show", "dev", device]).await?;
     for address in links.iter().filter_map(|link| link["addr_info"].as_array()).flatten() {
         let [ip, length, metric] = ["local", "prefixlen", "metric"].map(|key| text(&address[key]));
         add("address", format!("{ip}/{length} dev {device} metric {metric}{}", if is_ipv4 { "" } else { " nodad" }));
     }
-    for route in show(is_ipv4, &["route", "show", "table", "all", "dev", device]).await? {
-        let to = match text(&route["dst"]).as_str() {
-            "default" => if is_ipv4 { "0.0.0.0/0" } else { "::/0" }.to_owned(),
-            to => to.parse::<IpAddr>().map_or(to.to_owned(), |host| IpNet::from(host).to_string()),
-        };
+    for route in show(network, is_ipv4, &["route", "show", "table", "all", "dev", device]).await? {
+        let Some(to) = destination(&route, is_ipv4) else { continue };
         let via = route["gateway"].as_str().map(|gateway| format!(" via {gateway}")).unwrap_or_default();
         let key = if route["table"].is_null() { "metric" } else { "table" };
         add("route", format!("{to}{via} dev {device} {key} {}", text(&route[key])));
     }
-    for rule in show(is_ipv4, &["rule", "show"]).await? {
-        let [source, table, priority] = ["src", "table", "priority"].map(|key| text(&rule[key]));
-        add("rule", format!("from {source} lookup {table} priority {priority}"));
-    }
     Ok(objects)
 }
 
-async fn show(is_ipv4: bool, command: &[&str]) -> Result<Vec<Value>, String> {
-    let output = query("ip", &[&[if is_ipv4 { "-4" } else { "-6" }, "-json"], command].concat()).await?;
+async fn present_rules(network: &Network, is_ipv4: bool) -> Result<Vec<Object>, String> {
+    let read = |rule: &Value| {
+        let [source, table, priority] = ["src", "table", "priority"].map(|key| text(&rule[key]));
+        Object { is_ipv4, kind: "rule", arguments: format!("from {source} lookup {table} priority {priority}") }
+    };
+    Ok(show(network, is_ipv4, &["rule", "show"]).await?.iter().map(read).collect())
+}
+
+fn text(value: &Value) -> String {
+    value.as_str().map_or_else(|| value.to_string(), str::to_owned)
+}
+
+/// Of a route that `ip` shows.
+pub(super) fn destination(route: &Value, is_ipv4: bool) -> Option<IpNet> {
+    match route["dst"].as_str()? {
+        "default" => if is_ipv4 { "0.0.0.0/0" } else { "::/0" }.parse().ok(),
+        to => to.parse().ok().or(to.parse::<IpAddr>().ok().map(IpNet::from)),
+    }
+}
+
+pub(super) async fn show(network: &Network, is_ipv4: bool, command: &[&str]) -> Result<Vec<Value>, String> {
+    let output = query_in(network, "ip", &[&[if is_ipv4 { "-4" } else { "-6" }, "-json"], command].concat()).await?;
     Ok(serde_json::from_str(&output).unwrap_or_default())
 }
 
@@ -158,40 +186,47 @@ async fn show(is_ipv4: bool, command: &[&str]) -> Result<Vec<Value>, String> {
 pub async fn configure_in_container(vnic: &Adapter, device: &str) -> Result<(), String> {
     // Rules may be left from an earlier attachment.
     let wanted = objects_of(vnic.id, device, &vnic.addresses, &vnic.routes);
-    change(device, &wanted, &wanted).await
+    change(&Network::default(), device, &wanted, &wanted).await
 }
 
-async fn change(device: &str, old: &[Object], wanted: &[Object]) -> Result<(), String> {
-    restrict_arp(device)?;
+async fn change(network: &Network, device: &str, old: &[Object], wanted: &[Object]) -> Result<(), String> {
+    restrict_arp(network, device)?;
     if wanted.iter().any(|object| !object.is_ipv4) {
-        enable_ipv6(device);
+        _ = network.enter(|| enable_ipv6(device));
     }
-    // A rule cannot be replaced, so it is deleted and added.
-    _ = apply(old.iter().filter(|it| it.kind == "rule" || !wanted.contains(it)), |_| "delete").await;
-    apply(wanted.iter(), |it| if it.kind == "rule" { "add" } else { "replace" }).await
+    _ = apply(network, old.iter().filter(|object| !wanted.contains(object)), |_| "delete").await;
+    // A rule cannot be replaced, and without it replies would take another way for a moment.
+    let mut rules = Vec::new();
+    for is_ipv4 in old.iter().map(|object| object.is_ipv4).collect::<BTreeSet<_>>() {
+        rules.extend(present_rules(network, is_ipv4).await?);
+    }
+    let new = wanted.iter().filter(|object| !rules.contains(object));
+    apply(network, new, |object| if object.kind == "rule" { "add" } else { "replace" }).await
 }
 
 /// A server may disable IPv6 for all new devices. If this fails, adding the address fails too, and says why.
-fn enable_ipv6(device: &str) {
-    _ = std::fs::write(format!("/proc/sys/net/ipv6/conf/{device}/disable_ipv6"), "0");
+fn enable_ipv6(device: &str) -> std::io::Result<()> {
+    std::fs::write(format!("/proc/sys/net/ipv6/conf/{device}/disable_ipv6"), "0")?;
     // Without IPv6 on the loopback device, the service's check could not reach the address.
     let loopback = "ipv6/conf/lo/disable_ipv6";
-    if std::fs::read_to_string(format!("/proc/sys/net/{loopback}")).is_ok_and(|value| value.trim() != "0") {
-        _ = host_settings::change(loopback, "0");
+    if std::fs::read_to_string(format!("/proc/sys/net/{loopback}"))?.trim() != "0" {
+        host_settings::change(loopback, "0")?;
     }
+    Ok(())
 }
 
 /// Errors are ignored: whatever belonged to a deleted device has gone with it.
 pub async fn remove(nic: &Nic) {
-    _ = apply(objects(nic).iter(), |_| "delete").await;
+    _ = apply(&nic.network, objects(nic).iter(), |_| "delete").await;
 }
 
 /// Announces the addresses three times in two seconds, in the background.
 pub fn announce(nic: Nic) {
     tokio::spawn(async move {
         for _ in 0..3 {
-            let (device, addresses) = (nic.device.clone(), nic.addresses.clone());
-            let send = move || announce_addresses(device.as_str(), addresses.iter().map(|it| it.ip()));
+            let Nic { device, addresses, network, .. } = nic.clone();
+            let send =
+                move || network.enter(|| announce_addresses(device.as_str(), addresses.iter().map(|it| it.ip())));
             if let Ok(Err(error)) = tokio::task::spawn_blocking(send).await {
                 // Usually the profile has just left again.
                 return tracing::debug!(device = %nic.device, %error, "cannot announce a vNIC's addresses");
@@ -203,6 +238,9 @@ pub fn announce(nic: Nic) {
 
 /// A mistake in a profile must not cut the server off from its directors, since only they could undo it.
 pub fn check(nic: &Nic, rails: &[IpAddr]) -> Result<(), String> {
+    if nic.network.is_own() {
+        return Ok(());
+    }
     let routes = nic.routes.iter().filter(|it| !it.is_default()).map(|it| it.destination());
     for network in nic.addresses.iter().map(|it| it.subnet()).chain(routes) {
         if let Some(rail) = rails.iter().find(|it| network.contains(*it)) {
@@ -220,7 +258,7 @@ fn subnet_route(nic: &Nic, subnet: IpNet) -> Object {
     Object { is_ipv4: subnet.addr().is_ipv4(), kind: "route", arguments }
 }
 
-fn objects(Nic { adapter, device, addresses, routes }: &Nic) -> Vec<Object> {
+fn objects(Nic { adapter, device, addresses, routes, .. }: &Nic) -> Vec<Object> {
     objects_of(*adapter, device.as_str(), addresses, routes)
 }
 
@@ -247,13 +285,17 @@ fn objects_of(adapter: u32, device: &str, addresses: &[HostAddress], routes: &[I
     objects
 }
 
-async fn apply<'a>(objects: impl Iterator<Item = &'a Object>, verb: fn(&Object) -> &'static str) -> Result<(), String> {
+async fn apply<'a>(
+    network: &Network,
+    objects: impl Iterator<Item = &'a Object>,
+    verb: fn(&Object) -> &'static str,
+) -> Result<(), String> {
     let (ipv4, ipv6): (Vec<&Object>, Vec<&Object>) = objects.partition(|it| it.is_ipv4);
     let mut result = Ok(());
     for (family, objects) in [("-4", ipv4), ("-6", ipv6)].into_iter().filter(|it| !it.1.is_empty()) {
         let lines: Vec<String> =
             objects.iter().map(|it| format!("{} {} {}\n", it.kind, verb(it), it.arguments)).collect();
-        let done = tool(Command::new("ip").args([family, "-force", "-batch", "-"]), &lines.concat(), TIMEOUT).await;
+        let done = tool(network.command("ip").args([family, "-force", "-batch", "-"]), &lines.concat(), TIMEOUT).await;
         result = result.and(done.map(drop).map_err(|error| with_command(&error, &lines)));
     }
     result
@@ -274,7 +316,7 @@ mod tests {
 
     fn nic(address: &str, route: &str) -> Nic {
         let (addresses, routes) = (vec![address.parse().unwrap()], vec![route.parse().unwrap()]);
-        Nic { adapter: 7, device: "eth0".parse().unwrap(), addresses, routes }
+        Nic { adapter: 7, device: "eth0".parse().unwrap(), addresses, routes, network: Network::default() }
     }
 
     #[test]

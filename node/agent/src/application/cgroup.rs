@@ -20,9 +20,20 @@ pub struct Cgroup(PathBuf);
 impl Cgroup {
     /// The group of this name below the agent's own. `None`: the machine has no cgroup v2.
     pub fn named(name: &str) -> Option<Self> {
-        let memberships = std::fs::read_to_string("/proc/self/cgroup").ok()?;
-        let own = memberships.lines().find_map(|line| line.strip_prefix("0::"))?;
-        Self::at(&format!("{own}/{name}"))
+        Self::at(&format!("{}/{name}", own_path()?))
+    }
+
+    /// The group of the unit that this process belongs to. With `Delegate=`, systemd runs its helpers in a subgroup.
+    pub fn of_unit() -> Option<Self> {
+        Self::at(own_path()?.trim_end_matches("/.control"))
+    }
+
+    pub fn path(&self) -> &Path {
+        &self.0
+    }
+
+    pub fn limit_memory(&self, bytes: u64) -> std::io::Result<()> {
+        std::fs::write(self.0.join("memory.max"), bytes.to_string())
     }
 
     /// The group with this path in the hierarchy. It is never the root group.
@@ -66,11 +77,10 @@ impl Cgroup {
         members.lines().flat_map(str::parse).collect()
     }
 
-    /// Creates the group, and returns the file to which a process writes its ID to join it.
-    pub fn create(&self) -> Option<PathBuf> {
+    /// Returns whether the group exists now.
+    pub fn create(&self) -> bool {
         let warn = |error: &_| tracing::warn!(path = ?self.0, %error, "cannot create a control group for a service");
-        std::fs::create_dir_all(&self.0).inspect_err(warn).ok()?;
-        Some(self.0.join("cgroup.procs"))
+        std::fs::create_dir_all(&self.0).inspect_err(warn).is_ok()
     }
 
     pub fn has_processes(&self) -> bool {
@@ -91,4 +101,9 @@ impl Cgroup {
     pub fn remove(&self) {
         _ = std::fs::remove_dir(&self.0);
     }
+}
+
+fn own_path() -> Option<String> {
+    let memberships = std::fs::read_to_string("/proc/self/cgroup").ok()?;
+    memberships.lines().find_map(|line| line.strip_prefix("0::")).map(str::to_owned)
 }

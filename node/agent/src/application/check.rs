@@ -7,14 +7,15 @@ use std::time::Duration;
 
 use http::Uri;
 use rustix::io::Errno;
-use tokio::net::{TcpStream, lookup_host};
-use tokio::process::Command;
+use tokio::net::{TcpSocket, TcpStream, lookup_host};
 use tokio::time::{Instant, timeout_at};
 use twinrail_common::config::{CheckConfig, CheckTarget};
 use twinrail_datapath::reset_inherited_settings;
 
 use super::command::{Ending, after, run_tool};
 use super::http_get::get;
+use super::network::Network;
+use super::surroundings::Surroundings;
 
 /// A shell exits with these if it cannot execute a program, or does not find it.
 const NOT_EXECUTED: [i32; 2] = [126, 127];
@@ -33,6 +34,7 @@ pub async fn run(
     check: &CheckConfig,
     address: Option<IpAddr>,
     variables: &[(&str, String)],
+    surroundings: &Surroundings<'_>,
 ) -> Result<Option<SocketAddr>, Failure> {
     let limit = Duration::from_secs(check.timeout_s);
     let deadline = Instant::now() + limit;
@@ -44,7 +46,7 @@ pub async fn run(
     };
     match check.target(address).map_err(Failure::Checker)? {
         CheckTarget::Command(program, arguments) => {
-            let mut command = Command::new(program);
+            let mut command = surroundings.command(program).map_err(Failure::Checker)?;
             command.args(arguments).envs(variables.iter().cloned()).current_dir("/");
             reset_inherited_settings(command.as_std_mut());
             run_tool(&mut command, "", after(limit)).await.map(|_| None).map_err(|failure| match failure.ending {
@@ -56,12 +58,14 @@ pub async fn run(
         }
         CheckTarget::Port(address, port) => {
             let socket = SocketAddr::new(address, port);
-            let connected = timeout_at(deadline, TcpStream::connect(socket)).await.map_err(|_| silent(&socket))?;
+            let connected =
+                timeout_at(deadline, connect(surroundings.network, &[socket])).await.map_err(|_| silent(&socket))?;
             connected.map(|stream| local_peer(&stream)).map_err(|error| not_connected(&socket, &error))
         }
         CheckTarget::Url(url) => {
             let sockets = resolve(&url, deadline).await?;
-            let connected = timeout_at(deadline, TcpStream::connect(&sockets[..])).await.map_err(|_| silent(&url))?;
+            let connected =
+                timeout_at(deadline, connect(surroundings.network, &sockets)).await.map_err(|_| silent(&url))?;
             let stream = connected.map_err(|error| not_connected(&url, &error))?;
             let peer = local_peer(&stream);
             match get(&url, stream, deadline).await.ok_or_else(|| silent(&url))? {
@@ -72,6 +76,19 @@ pub async fn run(
             }
         }
     }
+}
+
+/// Tries each of the peers in turn.
+async fn connect(network: &Network, peers: &[SocketAddr]) -> io::Result<TcpStream> {
+    let mut connected = Err(ErrorKind::NotFound.into());
+    for &peer in peers {
+        let open = if peer.is_ipv4() { TcpSocket::new_v4 } else { TcpSocket::new_v6 };
+        connected = async { network.enter(open)?.connect(peer).await }.await;
+        if connected.is_ok() {
+            break;
+        }
+    }
+    connected
 }
 
 /// The kernel connects to one of its own addresses from that same address.
@@ -106,7 +123,9 @@ mod tests {
     /// `passed`, or the kind and the text of the failure.
     async fn check(keys: &str) -> String {
         let variables = [("TWINRAIL_PROFILE", "shop".to_owned())];
-        match run(&toml::from_str(keys).unwrap(), None, &variables).await {
+        let (network, profile) = (&Network::default(), &"shop".parse().unwrap());
+        let surroundings = Surroundings { network, mount_dir: "/mnt".as_ref(), profile };
+        match run(&toml::from_str(keys).unwrap(), None, &variables, &surroundings).await {
             Ok(_) => "passed".to_owned(),
             Err(Failure::Service(text)) => format!("failed: {text}"),
             Err(Failure::Starting(text)) => format!("starting: {text}"),

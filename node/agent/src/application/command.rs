@@ -11,6 +11,7 @@ use rustix::process::{Pid, Signal, kill_process_group};
 use tokio::process::Command;
 
 use super::logs;
+use super::network::Network;
 
 /// How much of the end of a command's output is kept, in bytes.
 const KEPT_OUTPUT: u64 = 600;
@@ -106,7 +107,11 @@ pub async fn run_tool(
 
 /// Runs a system tool that only reads, and returns all of its standard output, whatever its exit status is.
 pub async fn query(program: &str, arguments: &[&str]) -> Result<String, String> {
-    let mut command = Command::new(program);
+    query_in(&Network::default(), program, arguments).await
+}
+
+pub async fn query_in(network: &Network, program: &str, arguments: &[&str]) -> Result<String, String> {
+    let mut command = network.command(program);
     twinrail_common::process::systemd::VARIABLES.iter().for_each(|it| _ = command.env_remove(it));
     command.args(arguments).env("LC_ALL", "C").stdin(Stdio::null()).kill_on_drop(true);
     match tokio::time::timeout(QUERY_TIMEOUT, command.output()).await {

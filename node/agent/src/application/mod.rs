@@ -12,6 +12,7 @@
 //! * What is set up is observed, and repaired: see [`address_keeper`] and [`monitor`].
 //! * A profile that is no longer assigned has been fenced. Its service is stopped and its mounts are dropped.
 //! * A new address or a writable disk is used only after the directors have committed the profile's claim on it.
+//! * A service is kept apart from its neighbours by its own [`network`], or else by [`steering`].
 //! * The cluster supplies only names and numbers. Commands and paths come from this server's configuration.
 
 mod address_keeper;
@@ -24,16 +25,21 @@ mod contents;
 mod continuity;
 mod dependencies;
 mod diagnosis;
+mod digests;
+mod drop_in;
+mod exits;
 mod formatting;
 mod guard;
 mod http_get;
 mod kernel_log;
 mod listeners;
+mod local;
 mod logbook;
 mod logs;
 mod monitor;
 mod mount_point;
 mod mounts;
+mod network;
 mod performer;
 mod permits;
 mod plan;
@@ -45,6 +51,9 @@ mod service;
 mod setup;
 pub mod shutdown;
 mod space;
+mod steering;
+mod steering_keeper;
+mod surroundings;
 mod survey;
 mod systemctl;
 mod units;
@@ -63,7 +72,7 @@ use tokio::task::JoinSet;
 use twinrail_common::clock;
 use twinrail_common::config::{ApplicationConfig, ServerConfig};
 use twinrail_common::status::reason::problem;
-use twinrail_failover::application::{Record, State};
+use twinrail_failover::application::State;
 use twinrail_failover::spares::Defined;
 use twinrail_proto::domain::{AdapterId, MountSource, Name};
 use twinrail_proto::grpc::internal::v1::{ApplicationReport, DefinedApplication};
@@ -72,18 +81,20 @@ use twinrail_storage::commands::initiator::Timeouts;
 
 use super::status::Status;
 use super::vhba::{self, MountedLuns};
-use crate::state::directory::known_machine_id;
 use crate::state::system::System;
 use catalog::Catalog;
 pub use continuity::Continuity;
 use dependencies::Dependencies;
 pub use guard::PermitGuard;
+pub use local::{command_in, stop_all, unmanaged_units};
+pub use network::Network;
 use performer::{Performer, Situation, Wanted};
 use permits::Permits;
 pub use plan::Assigned;
 use report::Reported;
 use setup::Setup;
 use shutdown::Shutdown;
+pub use steering_keeper::steer_own_group;
 
 /// By profile.
 pub type Plans = BTreeMap<Name, Assigned>;
@@ -113,7 +124,7 @@ pub struct Shared {
     /// The last [`survey`] of each application.
     surveyed: Mutex<BTreeMap<Name, Defined>>,
     mount_dir: PathBuf,
-    records: PathBuf,
+    pub records: PathBuf,
     /// The rail addresses of this server and its directors.
     rails: Mutex<Vec<IpAddr>>,
     /// The profile that uses each exclusive application.
@@ -160,6 +171,7 @@ impl Applications {
         tasks.spawn(async move { match asking.permits.keep_asking().await {} });
         tasks.spawn(units::keep_checking(shared.clone()));
         tasks.spawn(survey::keep_surveying(shared.clone()));
+        tasks.spawn(steering_keeper::keep_steering(shared.clone()));
         let trimming = shared.clone();
         tasks.spawn(async move {
             trimming.catalog.wait_for_script().await;
@@ -182,13 +194,15 @@ impl Applications {
     pub fn defined(&self) -> Vec<DefinedApplication> {
         let surveyed = self.shared.surveyed.lock();
         let write = |config: &ApplicationConfig| {
-            let Defined { defect, uid, .. } = surveyed.get(&config.name).cloned().unwrap_or_default();
+            let Defined { defect, uid, digests, .. } = surveyed.get(&config.name).cloned().unwrap_or_default();
             DefinedApplication {
                 name: config.name.to_string(),
                 exclusive: config.is_exclusive() || self.shared.is_diskless(),
                 boots: self.shared.is_diskless(),
                 defect: defect.unwrap_or_default(),
                 uid,
+                // The script of a diskless server is part of its boot image.
+                digests: if self.shared.is_diskless() { Default::default() } else { digests },
             }
         };
         self.shared.catalog.current().iter().map(write).collect()
@@ -417,48 +431,4 @@ impl Shared {
 /// No profile's name begins with a dot. Several agents may share `run_dir`.
 fn records(config: &ServerConfig, machine_id: &str) -> PathBuf {
     config.vhba.run_dir.join(format!(".applications-{machine_id}"))
-}
-
-/// The units of this server's applications that are enabled, or running without a profile.
-pub async fn unmanaged_units(config: &ServerConfig) -> Vec<Problem> {
-    let records = records(config, &known_machine_id(&config.state_dir).unwrap_or_default());
-    units::unmanaged(&config.definitions(), &config.mount_dir, &records).await
-}
-
-/// Stops all services and unmounts their file systems. The caller holds the lock of the state directory. Returns what
-/// failed.
-pub async fn stop_all(config: &ServerConfig, machine_id: &str) -> Vec<String> {
-    let records = records(config, machine_id);
-    let profiles = Setup::profiles(&records);
-    let permits = Permits::load(&records, &profiles, clock::now());
-    let stop = async |profile: Name| {
-        let mut setup = Setup::load(&records, &profile);
-        setup.keep_record(Record { started: false, ..setup.record });
-        // No agent renews the permit any more.
-        let stopped = match permits.in_use(&profile) {
-            Some(permit) => setup.stop_or_kill(permit.kill_at()).await,
-            None => setup.stop(setup.record.history.kill_after).await,
-        };
-        if stopped.is_ok() {
-            permits.end_use(&profile);
-        }
-        if let Some(path) =
-            config.watchdog.as_ref().filter(|_| permits::first_to_end(&permits.entries().borrow()).is_none())
-        {
-            watchdog::disarm(path).unwrap_or_else(|error| tracing::warn!(%error, "cannot stop the watchdog"));
-        }
-        let disks = setup.disks();
-        let depart = async {
-            let unmounted = if stopped.is_ok() { setup.unmount().await } else { Ok(()) };
-            setup.service = None;
-            _ = setup.remove(None).await;
-            unmounted
-        };
-        let departed = tokio::select! {
-            unmounted = depart => stopped.and(unmounted),
-            () = mounts::stalled(&disks) => stopped,
-        };
-        departed.err().map(|problem| format!("profile {profile}: {}", problem.text))
-    };
-    futures::future::join_all(profiles.into_iter().map(stop)).await.into_iter().flatten().collect()
 }

@@ -140,13 +140,14 @@ impl Subject {
 
     async fn check(&self) -> Result<(), Failure> {
         let Some(check) = &self.service.config.check else { return Ok(()) };
-        let answered =
-            check::run(check, self.address, &self.service.variables()).await.map_err(|failure| match failure {
+        let answered = check::run(check, self.address, &self.service.variables(), &self.service.surroundings())
+            .await
+            .map_err(|failure| match failure {
                 // Nothing else shows that an operating system has booted.
                 Failure::Checker(cause) if self.system.is_some() => Failure::Service(cause),
                 failure => failure,
             });
-        let Some(socket) = answered? else { return Ok(()) };
+        let Some(socket) = answered?.filter(|_| !self.service.network.is_own()) else { return Ok(()) };
         let mut neighbours = (self.neighbours)();
         // The record of a profile that is leaving may still name the same unit.
         neighbours.retain(|other| other.cgroup_name(&self.logs) != self.service.cgroup_name(&self.logs));

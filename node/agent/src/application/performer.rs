@@ -19,12 +19,14 @@ use super::formatting::{Unclaimed, format_blank_disks};
 use super::logbook::Logbook;
 use super::monitor::Monitor;
 use super::mounts::probe_disks;
+use super::network::Network;
 use super::plan::{Devices, Granted, Plan};
 use super::probes::Probes;
 use super::report::{Findings, Reported, read_problem};
 use super::service::Service;
 use super::setup::Setup;
-use super::{Shared, units, volumes, writers};
+use super::surroundings::Surroundings;
+use super::{Shared, addresses, units, volumes, writers};
 use crate::state::system::System;
 
 #[derive(Clone, Debug, PartialEq)]
@@ -134,6 +136,7 @@ impl Performer {
                 break;
             }
         }
+        self.remove_own_network();
         shared.awaited_disks.lock().remove(&profile);
         drop(receiver);
         shared.news.notify_one();
@@ -148,7 +151,13 @@ impl Performer {
                 self.shared.release(&self.profile);
             }
         }
+        self.setup.note_plan(plan);
         plan.goal(self.version)
+    }
+
+    fn remove_own_network(&self) {
+        let network = &Network::own(&self.shared.records, &self.profile);
+        Surroundings { network, mount_dir: &self.shared.mount_dir, profile: &self.profile }.remove();
     }
 
     /// A changed check applies to a service that is already running.
@@ -231,6 +240,10 @@ impl Performer {
         if plan.is_some() {
             // A failure is reported by the next arrival.
             _ = self.setup.keep_addresses();
+        }
+        let is_in_use = self.setup.service.as_ref().is_some_and(|service| service.network.is_own());
+        if plan.is_some_and(|plan| !plan.network.is_own()) && !is_in_use {
+            self.remove_own_network();
         }
         self.logbook.collect_output();
         let lacks_permit = plan.is_some_and(|plan| plan.needs_permit && !host.permit_allows_start);
@@ -331,6 +344,8 @@ impl Performer {
             usable = probed.plan;
             refusal = probed.refusal;
         }
+        // This also repairs its loopback device.
+        plan.network.create().map_err(|cause| problem(Reason::AddressFailed, cause))?;
         let mut configured = Ok(());
         if !self.setup.has_addresses(&usable) {
             let rails = self.shared.rails.lock().clone();
@@ -339,12 +354,12 @@ impl Performer {
         let configured = configured.and(self.setup.keep_addresses());
         let addresses = usable.nics.iter().flat_map(|nic| &nic.addresses);
         self.addresses = addresses.map(|address| address.ip().to_string()).collect();
-        match refusal {
-            Some(refusal) if configured.is_ok() && !usable.nics.is_empty() => {
-                Ok(Outcome::Partly(read_problem(refusal)))
-            }
-            Some(refusal) => Err(refusal),
-            None => configured.map(|()| Outcome::Done),
+        let has_some =
+            || if configured.is_ok() { !usable.nics.is_empty() } else { usable.nics.iter().any(addresses::has_any) };
+        match refusal.or(configured.clone().err()) {
+            Some(failure) if has_some() => Ok(Outcome::Partly(read_problem(failure))),
+            Some(failure) => Err(failure),
+            None => Ok(Outcome::Done),
         }
     }
 
@@ -387,6 +402,10 @@ impl Performer {
             mount_directory: self.mount_directory(),
             addresses: self.addresses.join(" "),
             cgroup: None,
+            network: plan.network.clone(),
+            network_id: None,
+            memory_limit: plan.memory_limit,
+            is_steered: !plan.network.is_own() && !self.shared.is_diskless(),
         };
         self.setup.start(service).await
     }

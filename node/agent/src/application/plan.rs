@@ -1,7 +1,7 @@
 //! What the cluster wants of one profile's application on this server.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 use twinrail_common::status::reason::problem;
@@ -13,6 +13,7 @@ use twinrail_proto::grpc::convert::{read_address_claims, read_volumes};
 use twinrail_proto::grpc::internal::v1 as wire;
 use twinrail_proto::grpc::v1::{Problem, Reason};
 
+use super::network::Network;
 use crate::message::MessageError;
 use crate::status::Status;
 
@@ -22,6 +23,9 @@ pub struct Plan {
     pub bound_since: u64,
     /// Not 0: the profile is about to leave.
     pub stopping_since: u64,
+    pub network: Network,
+    /// In bytes. Only a service with its own network has one.
+    pub memory_limit: Option<u64>,
     /// The vNICs that have addresses.
     pub nics: Vec<Nic>,
     pub mounts: BTreeMap<Name, Disk>,
@@ -69,6 +73,8 @@ pub struct Nic {
     pub device: Name,
     pub addresses: Vec<HostAddress>,
     pub routes: Vec<IpRoute>,
+    #[serde(default)]
+    pub network: Network,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -110,15 +116,22 @@ pub struct Node {
 
 impl Assigned {
     /// `None`: the profile has no application and no claims, is being released, or is only prepared here.
-    pub fn read(profile: &wire::AssignedProfile) -> Result<Option<Self>, MessageError> {
-        let plan = Plan::read(profile)?;
+    pub fn read(profile: &wire::AssignedProfile, records: &Path) -> Result<Option<Self>, MessageError> {
+        let plan = Plan::read(profile, records)?;
         let granted = profile.claims.as_ref().map(Granted::read);
         let has_application = !(plan.nics.is_empty() && plan.mounts.is_empty() && plan.service.is_none());
         // Claims end only when a report omits them.
         let has_claims = granted.as_ref().is_some_and(|granted| !granted.claims.is_empty());
-        let is_needed = has_application || has_claims || plan.stopping_since != 0;
+        let is_needed = has_application || has_claims || plan.network.is_own() || plan.stopping_since != 0;
         let is_here = !profile.releasing && !profile.prepared;
         Ok((is_here && is_needed).then_some(Self { revision: profile.revision, plan, granted }))
+    }
+}
+
+impl Nic {
+    /// Fails while the device is in a container, or is being created again.
+    pub fn index(&self) -> std::io::Result<i32> {
+        self.network.index_of(&self.device)
     }
 }
 
@@ -133,18 +146,19 @@ impl Granted {
         let claims = Claims {
             disks: disks.iter().flat_map(|disks| disks.names.clone()).collect(),
             addresses: addresses.as_ref().map(read_address_claims).unwrap_or_default(),
-            uid: None,
+            ..Claims::default()
         };
         Self { claims, writers: writers.clone(), volumes: volumes.as_ref().map(read_volumes) }
     }
 }
 
 impl Plan {
-    fn read(profile: &wire::AssignedProfile) -> Result<Self, MessageError> {
+    fn read(profile: &wire::AssignedProfile, records: &Path) -> Result<Self, MessageError> {
+        let network = Network::of(profile, records)?;
         let nic = |it: &wire::AssignedVnic| -> Result<Nic, MessageError> {
             let addresses = it.addresses.iter().map(|it| it.parse()).collect::<Result<_, _>>()?;
             let routes = it.routes.iter().map(|it| it.parse()).collect::<Result<_, _>>()?;
-            Ok(Nic { adapter: it.adapter, device: it.name.parse()?, addresses, routes })
+            Ok(Nic { adapter: it.adapter, device: it.name.parse()?, addresses, routes, network: network.clone() })
         };
         let mount =
             |&wire::AssignedMount { ref name, adapter, lun, partition, read_only, ref options, raw, format: _ }| {
@@ -171,6 +185,8 @@ impl Plan {
             started_at: profile.started_at,
             restarted_at: profile.restarted_at,
             after: profile.after.keys().map(|name| name.parse()).collect::<Result<_, _>>()?,
+            memory_limit: Some(profile.memory_bytes).filter(|bytes| *bytes > 0 && network.is_own()),
+            network,
         })
     }
 

@@ -7,7 +7,7 @@ use std::net::IpAddr;
 
 use futures::future::join_all;
 use twinrail_common::status::reason::problem;
-use twinrail_datapath::{interface_index, probe_address};
+use twinrail_datapath::{interface_addresses, probe_address};
 use twinrail_proto::domain::{AdapterId, Claims, IpRoute};
 use twinrail_proto::grpc::v1::{Problem, Reason};
 
@@ -35,11 +35,18 @@ pub struct Probed {
 
 impl Probes {
     pub async fn sort(&mut self, plan: &Plan, claims: &Claims, setup: &Setup) -> Probed {
+        let mut refused = Addresses::new();
+        let mut refusal = None;
+        for (nic, ip) in
+            addresses(plan).filter(|(nic, ip)| !setup.uses_address(nic.adapter, *ip) && is_servers(nic, *ip))
+        {
+            refused.insert((AdapterId(nic.adapter), ip));
+            let text = format!("{ip} is an address of the server itself; give the vNIC another address");
+            refusal.get_or_insert(problem(Reason::AddressFailed, text));
+        }
         let probes = self
             .unknown(plan, claims, setup)
             .map(async |(nic, ip)| ((AdapterId(nic.adapter), ip), probe(nic, ip).await));
-        let mut refused = Addresses::new();
-        let mut refusal = None;
         for (address, result) in join_all(probes).await {
             match result {
                 Ok(()) => _ = self.passed.insert(address),
@@ -77,12 +84,19 @@ fn addresses(plan: &Plan) -> impl Iterator<Item = (&Nic, IpAddr)> {
 }
 
 fn is_present(nic: &Nic) -> bool {
-    interface_index(nic.device.as_str()).is_ok()
+    nic.index().is_ok()
+}
+
+/// The vNIC's routing rule would cut the server off at that address. The server's port may be on another network, so a
+/// probe does not find it, and it may differ between servers, so a claim does not rule it out.
+fn is_servers(nic: &Nic, ip: IpAddr) -> bool {
+    let Some(device) = nic.index().ok().filter(|_| !nic.network.is_own()) else { return false };
+    interface_addresses().unwrap_or_default().iter().any(|found| found.address == ip && found.device != device)
 }
 
 async fn probe(nic: &Nic, ip: IpAddr) -> Result<(), Problem> {
-    let device = nic.device.clone();
-    let probed = tokio::task::spawn_blocking(move || probe_address(device.as_str(), ip)).await;
+    let Nic { device, network, .. } = nic.clone();
+    let probed = tokio::task::spawn_blocking(move || network.enter(|| probe_address(device.as_str(), ip))).await;
     match probed.expect("a probe does not panic") {
         Ok(None) => Ok(()),
         Ok(Some(owner)) => {

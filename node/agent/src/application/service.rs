@@ -5,7 +5,6 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
 use serde::{Deserialize, Serialize};
-use tokio::process::Command;
 use tokio::time::{timeout, timeout_at};
 use twinrail_common::clock;
 use twinrail_common::config::ApplicationConfig;
@@ -18,8 +17,10 @@ use twinrail_proto::grpc::v1::{Problem, Reason};
 
 use super::cgroup::Cgroup;
 use super::command::{QUERY_TIMEOUT, after, run, tail};
+use super::network::Network;
+use super::surroundings::Surroundings;
 use super::systemctl::{Properties, control_unit, journal, kill_unit, stop_unit};
-use super::{check, logs};
+use super::{check, drop_in, logs};
 
 /// Joins the control group, and runs the script.
 const WRAPPER: &str = r#"{ echo $$ > "$2"; } 2> /dev/null; exec "$0" "$1""#;
@@ -51,6 +52,14 @@ pub struct Service {
     /// A script's control group. The next agent, or `server leave`, may run in another group than the one above it.
     #[serde(default)]
     pub cgroup: Option<Cgroup>,
+    #[serde(default)]
+    pub network: Network,
+    /// The [`Network::id`] with which it was started.
+    pub network_id: Option<u64>,
+    pub memory_limit: Option<u64>,
+    /// See [`super::steering`]. A service that an earlier release has started keeps its ways until its next start.
+    #[serde(default)]
+    pub is_steered: bool,
 }
 
 #[derive(Debug, PartialEq)]
@@ -69,6 +78,16 @@ impl Service {
             command: Duration::from_secs(self.config.timeout_s),
             kill_after: Duration::from_secs(self.config.kill_after_s),
         }
+    }
+
+    pub fn surroundings(&self) -> Surroundings<'_> {
+        let mount_dir = self.mount_directory.parent().unwrap_or(&self.mount_directory);
+        Surroundings { network: &self.network, mount_dir, profile: &self.profile }
+    }
+
+    /// False also if the namespace was removed under the service.
+    pub fn is_in(&self, network: &Network) -> bool {
+        self.network == *network && self.network_id == network.id()
     }
 
     /// `logs`: the directory for a script's output.
@@ -132,9 +151,19 @@ impl Service {
     /// `logs` is named after the machine's ID, which keeps the groups of several agents apart.
     pub fn cgroup(&self, logs: &Path) -> Option<Cgroup> {
         self.config.script.as_ref()?;
-        self.cgroup
-            .clone()
-            .or_else(|| Cgroup::named(&format!("twinrail{}-{}", logs.file_name()?.display(), self.profile)))
+        let name = format!("twinrail{}-{}", logs.file_name()?.display(), self.profile);
+        // A group that has processes, as the agent's does, cannot limit the memory of those below it.
+        let new = || if self.memory_limit.is_some() { Cgroup::at(&name) } else { Cgroup::named(&name) };
+        self.cgroup.clone().or_else(new)
+    }
+
+    /// The control group of the unit or the script, if it exists now.
+    pub async fn present_cgroup(&self, logs: &Path) -> Option<Cgroup> {
+        let cgroup = match self.config.unit_for(&self.profile) {
+            Some(unit) => Cgroup::at(Properties::of(&unit, "ControlGroup").await.ok()?.get("ControlGroup")),
+            None => self.cgroup(logs),
+        };
+        cgroup.filter(|cgroup| cgroup.path().exists())
     }
 
     /// The last part of the path of the control group that has the service's processes.
@@ -147,8 +176,13 @@ impl Service {
             let running = Processes::Running { invocation: String::new() };
             return Ok(if self.script_has_processes(logs) { running } else { Processes::None });
         };
-        let properties = Properties::of(&unit, "ActiveState,SubState,Result,InvocationID").await;
+        let properties = Properties::of(&unit, "ActiveState,SubState,Result,InvocationID,MainPID,DropInPaths").await;
         let properties = properties.map_err(|text| problem(Reason::ServiceUnmonitored, text))?;
+        if self.network.is_own() && drop_in::was_left_out(&properties) {
+            return Ok(Processes::Ended(format!(
+                "unit {unit} was started without its drop-in, on the server's network"
+            )));
+        }
         Ok(match (properties.get("ActiveState"), properties.get("SubState")) {
             ("active", "running") | ("reloading" | "refreshing", _) => {
                 Processes::Running { invocation: properties.get("InvocationID").to_owned() }
@@ -187,7 +221,7 @@ impl Service {
         [
             ("TWINRAIL_PROFILE", self.profile.to_string()),
             ("TWINRAIL_ADDRESSES", self.addresses.clone()),
-            ("TWINRAIL_MOUNTS", self.mount_directory.display().to_string()),
+            ("TWINRAIL_MOUNTS", self.surroundings().mounts().display().to_string()),
         ]
     }
 
@@ -214,7 +248,10 @@ impl Service {
             return false;
         };
         let address = self.addresses.split(' ').find_map(|address| address.parse().ok());
-        matches!(check::run(config, address, &self.variables()).await, Err(check::Failure::Starting(_)))
+        matches!(
+            check::run(config, address, &self.variables(), &self.surroundings()).await,
+            Err(check::Failure::Starting(_))
+        )
     }
 
     async fn run(&self, action: Action, logs: &Path) -> Result<(), String> {
@@ -222,11 +259,29 @@ impl Service {
         let done = match (self.config.unit_for(&self.profile), &self.config.script) {
             (Some(unit), _) if action == Action::Kill => kill_unit(&unit).await,
             (Some(unit), _) if action == Action::Stop => stop_unit(&unit, &self.config).await,
-            (Some(unit), _) => control_unit(verb, &unit, self.timeout(action)).await,
+            (Some(unit), _) => self.start_unit(&unit, logs).await,
             (None, Some(script)) => self.run_script(script, action, logs).await,
             (None, None) => unreachable!("the configuration was checked"),
         };
         done.map_err(|cause| format!("cannot {verb} service '{}': {cause}", self.config.name))
+    }
+
+    async fn start_unit(&self, unit: &str, logs: &Path) -> Result<(), String> {
+        match drop_in::install(unit, &self.surroundings(), self.memory_limit, logs).await {
+            // The agent steers the unit's connections a moment after its start, or reports that it cannot.
+            Err(cause) if !self.network.is_own() => tracing::warn!(unit, "{cause}"),
+            installed => installed?,
+        }
+        control_unit("start", unit, self.timeout(Action::Start)).await
+    }
+
+    /// Creates a script's control group, with its limit.
+    pub fn prepare_cgroup(&self, logs: &Path) -> Option<Cgroup> {
+        let cgroup = self.cgroup(logs).filter(Cgroup::create)?;
+        if let Some(Err(error)) = self.memory_limit.map(|bytes| cgroup.limit_memory(bytes)) {
+            tracing::warn!(profile = %self.profile, %error, "cannot limit a service's memory; that needs cgroup v2 alone");
+        }
+        Some(cgroup)
     }
 
     async fn run_script(&self, script: &Path, action: Action, directory: &Path) -> Result<(), String> {
@@ -234,8 +289,9 @@ impl Service {
         // A full file system must not prevent a stop.
         let output = logs::open(&self.log(directory, action)).or_else(|_| logs::temporary());
         let output = output.map_err(|error| format!("cannot create a file for its output: {error}"))?;
-        let mut command = Command::new("/bin/sh");
-        let cgroup = self.cgroup(directory).filter(|_| action == Action::Start).and_then(|cgroup| cgroup.create());
+        let mut command = self.surroundings().command("/bin/sh")?;
+        let cgroup =
+            self.cgroup(directory).filter(|_| action == Action::Start).map(|cgroup| cgroup.path().join("cgroup.procs"));
         command.args(["-c", WRAPPER]).arg(script).arg(verb).arg(cgroup.unwrap_or("/dev/null".into())).current_dir("/");
         command.envs((action == Action::Kill).then_some(("TWINRAIL_KILL", "1")));
         command.envs(self.variables()).env("TWINRAIL_TIMEOUT_S", self.limit(action).as_secs().to_string());

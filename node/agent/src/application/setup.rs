@@ -12,7 +12,6 @@ use rustix::io::Errno;
 use serde::{Deserialize, Serialize};
 use twinrail_common::config::ApplicationConfig;
 use twinrail_common::status::reason::problem;
-use twinrail_datapath::interface_index;
 use twinrail_failover::Moment;
 use twinrail_failover::application::Record;
 use twinrail_proto::domain::{MountSource, Name, Volume};
@@ -23,7 +22,8 @@ use super::monitor::Subject;
 use super::mounts::Mounted;
 use super::plan::{Devices, Nic, Node, Plan};
 use super::service::Service;
-use super::{addresses, volumes};
+use super::steering::{self, Tenants};
+use super::{addresses, drop_in, volumes};
 use crate::state::system::System;
 use crate::vhba::users_of;
 
@@ -41,6 +41,8 @@ pub struct Setup {
     nics: BTreeMap<u32, (Nic, Option<i32>)>,
     /// The [`addresses::LAYOUT`] in which the vNICs were configured.
     address_layout: u32,
+    /// The plan has a service, whether it runs or not.
+    has_service: bool,
     mounts: BTreeMap<Name, Mounted>,
     /// The service that may be running.
     pub service: Option<Service>,
@@ -71,10 +73,33 @@ impl Setup {
         files.filter_map(|it| it.file_name().to_str()?.strip_suffix(".json")?.parse().ok()).collect()
     }
 
+    pub fn all(directory: &Path) -> Vec<(Name, Self)> {
+        Self::profiles(directory)
+            .into_iter()
+            .map(|profile| (profile.clone(), Self::load(directory, &profile)))
+            .collect()
+    }
+
     fn other_services(own_record: &Path) -> Vec<Service> {
-        let directory = own_record.parent().unwrap_or(own_record);
-        let records = Self::profiles(directory).into_iter().map(|profile| Self::load(directory, &profile));
+        let records = Self::all(own_record.parent().unwrap_or(own_record)).into_iter().map(|(_, record)| record);
         records.filter(|record| record.file != own_record).filter_map(|record| record.service).collect()
+    }
+
+    pub fn note_plan(&mut self, plan: &Plan) {
+        if std::mem::replace(&mut self.has_service, plan.service.is_some()) != self.has_service {
+            self.save_or_warn();
+        }
+    }
+
+    pub fn tenants(records: &[(Name, Self)]) -> Tenants {
+        let nics = |record: &Self| {
+            record.nics.values().map(|(nic, _)| nic).filter(|nic| !nic.network.is_own()).cloned().collect()
+        };
+        records
+            .iter()
+            .filter(|(_, record)| record.has_service)
+            .map(|(profile, record)| (profile.clone(), nics(record)))
+            .collect()
     }
 
     pub fn has_addresses(&self, plan: &Plan) -> bool {
@@ -95,9 +120,11 @@ impl Setup {
         self.mounts.keys().eq(plan.mounts.keys())
     }
 
-    /// Whether the service must stop first: its mounts differ from the plan's, or it is another service.
+    /// Whether the service must stop first: its mounts or its network differ from the plan's, or it is another service.
     pub fn is_outdated(&self, plan: &Plan, devices: &Devices) -> bool {
-        let other_service = |it: &Service| Some(&it.config.name) != plan.service.as_ref() || !self.has_mounts(plan);
+        let other_service = |it: &Service| {
+            Some(&it.config.name) != plan.service.as_ref() || !self.has_mounts(plan) || !it.is_in(&plan.network)
+        };
         self.service.as_ref().is_some_and(other_service) || self.mounts.iter().any(|it| !is_current(it, plan, devices))
     }
 
@@ -187,23 +214,30 @@ impl Setup {
 
     pub async fn configure_addresses(&mut self, plan: &Plan, rails: &[IpAddr]) -> Result<(), Problem> {
         self.stop_keeper().await;
-        let removed: Vec<_> = self.nics.extract_if(.., |id, _| plan.nics.iter().all(|it| it.adapter != *id)).collect();
+        let is_planned =
+            |old: &Nic| plan.nics.iter().any(|new| (new.adapter, &new.network) == (old.adapter, &old.network));
+        let removed: Vec<_> = self.nics.extract_if(.., |_, (old, _)| !is_planned(old)).collect();
         for (_, (nic, _)) in removed {
             addresses::remove(&nic).await;
         }
+        let mut result = Ok(());
         for nic in &plan.nics {
-            if self.has_nic(nic) {
-                continue;
+            if !self.has_nic(nic) {
+                result = result.and(self.add_nic(nic, rails).await);
             }
-            let failed = |cause| problem(Reason::AddressFailed, format!("cannot configure {}: {cause}", nic.device));
-            addresses::check(nic, rails).map_err(failed)?;
-            let before = self.nics.insert(nic.adapter, (nic.clone(), None)).map(|it| it.0);
-            self.save()?;
-            let index = configure_nic(before.as_ref(), nic).await.map_err(failed)?;
-            self.nics.insert(nic.adapter, (nic.clone(), Some(index)));
         }
         self.address_layout = addresses::LAYOUT;
-        self.save()
+        self.save().and(result)
+    }
+
+    async fn add_nic(&mut self, nic: &Nic, rails: &[IpAddr]) -> Result<(), Problem> {
+        let failed = |cause| problem(Reason::AddressFailed, format!("cannot configure {}: {cause}", nic.device));
+        addresses::check(nic, rails).map_err(failed)?;
+        let before = self.nics.insert(nic.adapter, (nic.clone(), None)).map(|it| it.0);
+        self.save()?;
+        let index = configure_nic(before.as_ref(), nic).await.map_err(failed)?;
+        self.nics.insert(nic.adapter, (nic.clone(), Some(index)));
+        Ok(())
     }
 
     pub async fn remove_addresses(&mut self) {
@@ -263,12 +297,18 @@ impl Setup {
 
     pub async fn start(&mut self, mut service: Service) -> Result<(), Problem> {
         service.cgroup = service.cgroup(self.directory());
+        service.network.create().map_err(|cause| problem(Reason::AddressFailed, cause))?;
+        service.network_id = service.network.id();
         self.had_processes &= self.service.is_some();
         self.start_time = Some(SystemTime::now());
         let before = self.service.replace(service.clone());
         if let Err(problem) = self.save() {
             self.service = before;
             return Err(problem);
+        }
+        if let Some(cgroup) = service.prepare_cgroup(self.directory()).filter(|_| service.is_steered) {
+            // A lasting failure is reported as a problem.
+            _ = steering::steer(&service.profile, &Self::tenants(&Self::all(self.directory())), &cgroup).await;
         }
         let result = service.start(self.directory()).await;
         self.had_processes |= service.script_left_processes(self.directory());
@@ -333,6 +373,9 @@ impl Setup {
         for (nic, _) in self.nics.values() {
             addresses::remove(nic).await;
         }
+        if let Some(profile) = self.file.file_stem().and_then(|name| name.to_str()?.parse().ok()) {
+            drop_in::remove(self.directory(), &profile);
+        }
         *self = Self { file: self.file.clone(), ..Self::default() };
         for extension in ["json", "start.log", "stop.log"] {
             _ = std::fs::remove_file(self.file.with_extension(extension));
@@ -342,7 +385,7 @@ impl Setup {
 
     /// A device that was moved to a container, or renamed, is left alone.
     fn has_nic(&self, nic: &Nic) -> bool {
-        let is_same_device = |index| interface_index(nic.device.as_str()).map_or(true, |it| it == index);
+        let is_same_device = |index| nic.index().map_or(true, |it| it == index);
         self.address_layout == addresses::LAYOUT
             && self.nics.get(&nic.adapter).is_some_and(|(it, index)| it == nic && index.is_some_and(is_same_device))
     }
@@ -368,7 +411,7 @@ impl Setup {
 
 /// Returns the index of the device. A container may take the device at any time, which is not a failure.
 async fn configure_nic(before: Option<&Nic>, nic: &Nic) -> Result<i32, String> {
-    let current_index = || match interface_index(nic.device.as_str()) {
+    let current_index = || match nic.index() {
         Err(error) if Errno::from_io_error(&error) == Some(Errno::NODEV) => Ok(ABSENT),
         found => found.map_err(|error| error.to_string()),
     };
@@ -376,9 +419,11 @@ async fn configure_nic(before: Option<&Nic>, nic: &Nic) -> Result<i32, String> {
     if index != ABSENT {
         let configured = addresses::configure(before, nic).await;
         if current_index()? == index {
-            configured?;
-            addresses::announce(nic.clone());
-            return Ok(index);
+            // A failure is tried again every few seconds.
+            if configured.is_ok() || before != Some(nic) {
+                addresses::announce(nic.clone());
+            }
+            return configured.map(|()| index);
         }
     }
     if let Some(before) = before {

@@ -2,18 +2,19 @@
 
 use std::collections::BTreeMap;
 use std::os::unix::fs::PermissionsExt;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
 use twinrail_common::config::{ApplicationConfig, CheckConfig};
 use twinrail_common::status::reason::problem;
 use twinrail_failover::spares::Defined;
+use twinrail_proto::domain::Digests;
 use twinrail_proto::grpc::v1::Reason;
 
-use super::Shared;
 use super::command::query;
 use super::systemctl::Properties;
+use super::{Shared, digests};
 
 const SURVEY_EVERY: Duration = Duration::from_secs(5);
 
@@ -37,17 +38,24 @@ pub async fn keep_surveying(shared: Arc<Shared>) {
 pub async fn examine(application: &ApplicationConfig) -> Defined {
     let is_exclusive = application.is_exclusive();
     match check_parts(application).await {
-        Ok(uid) => Defined { is_exclusive, uid, ..Defined::default() },
+        Ok((uid, digests)) => Defined { is_exclusive, uid, digests, ..Defined::default() },
         Err(defect) => Defined { is_exclusive, defect: Some(defect), ..Defined::default() },
     }
 }
 
-/// Returns the ID of the application's user, if it has one.
-async fn check_parts(application: &ApplicationConfig) -> Result<Option<u32>, String> {
+/// Returns the ID of the application's user, if it has one, and its digests.
+async fn check_parts(application: &ApplicationConfig) -> Result<(Option<u32>, Digests), String> {
     let checker = application.check.as_ref().and_then(CheckConfig::program);
     application.script.as_deref().into_iter().chain(checker).try_for_each(check_program)?;
-    let unit_user = check_unit(application).await?;
-    let Some(user) = application.user.clone().or(unit_user) else { return Ok(None) };
+    let (unit_user, unit_files) = check_unit(application).await?;
+    let uid = find_user(application.user.clone().or(unit_user)).await?;
+    let application = application.clone();
+    let digests = tokio::task::spawn_blocking(move || digests::of(&application, unit_files)).await;
+    Ok((uid, digests.map_err(|error| error.to_string())??))
+}
+
+async fn find_user(user: Option<String>) -> Result<Option<u32>, String> {
+    let Some(user) = user else { return Ok(None) };
     if let Ok(uid) = user.parse() {
         return Ok(Some(uid));
     }
@@ -61,17 +69,17 @@ fn check_program(path: &Path) -> Result<(), String> {
     if is_executable { Ok(()) } else { Err(format!("{} is not executable", path.display())) }
 }
 
-/// Returns the unit's user, unless that may depend on the instance or is allocated at each start.
-async fn check_unit(application: &ApplicationConfig) -> Result<Option<String>, String> {
+/// Returns the unit's user, unless that may depend on the instance or is allocated at each start, and its files.
+async fn check_unit(application: &ApplicationConfig) -> Result<(Option<String>, Vec<PathBuf>), String> {
     // systemd shows only instances of a template, and any name will do.
-    let Some(unit) = application.unit_for(&application.name) else { return Ok(None) };
-    let properties = Properties::of(&unit, "LoadState,User,DynamicUser").await?;
+    let Some(unit) = application.unit_for(&application.name) else { return Ok((None, Vec::new())) };
+    let properties = Properties::of(&unit, &format!("LoadState,User,DynamicUser,{}", digests::UNIT_PROPERTIES)).await?;
     if properties.get("LoadState") != "loaded" {
         return Err(format!("systemd cannot load unit {unit} ({})", properties.get("LoadState")));
     }
     let user = properties.get("User");
     let is_fixed = application.is_exclusive() && properties.get("DynamicUser") != "yes";
-    Ok((is_fixed && !user.is_empty()).then(|| user.to_owned()))
+    Ok(((is_fixed && !user.is_empty()).then(|| user.to_owned()), digests::files_of_unit(&properties)))
 }
 
 /// A problem's text is one line, so it cannot show the parser's excerpt of the file.

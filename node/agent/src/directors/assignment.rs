@@ -1,6 +1,7 @@
 //! Conversion of directors' messages into the types of the agent's decision logic. Every field is checked.
 
 use std::collections::BTreeMap;
+use std::path::Path;
 
 use twinrail_common::config::VmUser;
 use twinrail_datapath::edge::vm::VmPort;
@@ -12,7 +13,7 @@ use twinrail_proto::domain::{
 use twinrail_proto::grpc::convert::read_lun_rules;
 use twinrail_proto::grpc::internal::v1 as wire;
 
-use crate::application::{Assigned, Plans};
+use crate::application::{Assigned, Network, Plans};
 use crate::message::{MessageError, director, mask};
 use crate::vhba::Assigned as AssignedVhba;
 use crate::vnic::device::Device;
@@ -33,7 +34,8 @@ pub struct Heard {
     pub timing: Option<Timing>,
 }
 
-pub fn read(message: wire::DirectorMessage, vm_user: VmUser) -> Result<Heard, MessageError> {
+/// `records`: the directory that has the namespaces of profiles.
+pub fn read(message: wire::DirectorMessage, vm_user: VmUser, records: &Path) -> Result<Heard, MessageError> {
     let wire::DirectorMessage {
         director,
         revision,
@@ -56,12 +58,14 @@ pub fn read(message: wire::DirectorMessage, vm_user: VmUser) -> Result<Heard, Me
     let (mut devices, mut vhbas) = (BTreeMap::new(), BTreeMap::new());
     let mut plans = Plans::new();
     for it in &profiles {
-        plans.extend(Some(it.name.parse()?).zip(Assigned::read(it)?));
+        plans.extend(Some(it.name.parse()?).zip(Assigned::read(it, records)?));
     }
     let prepared = profiles.iter().filter(|it| it.prepared).cloned().collect();
     let vm_user = profiles.iter().any(|it| it.vm).then(|| vm_user.id());
-    let profiles =
-        profiles.into_iter().map(|it| profile(it, vm_user, &mut devices, &mut vhbas)).collect::<Result<_, _>>()?;
+    let profiles = profiles
+        .into_iter()
+        .map(|it| profile(it, vm_user, records, &mut devices, &mut vhbas))
+        .collect::<Result<_, _>>()?;
     let (mut addresses, mut director_ids) = (BTreeMap::new(), BTreeMap::new());
     for it in directors {
         let (id, name, rails) = self::director(it)?;
@@ -85,7 +89,7 @@ pub fn read(message: wire::DirectorMessage, vm_user: VmUser) -> Result<Heard, Me
 /// What this server has by an assignment.
 pub fn held(message: &wire::DirectorMessage) -> Vec<wire::HeldAdapter> {
     let (mut held, profiles) = (Vec::new(), message.profiles.iter().filter(|it| !it.prepared));
-    for wire::AssignedProfile { name: profile, vnics, vhbas, releasing, bound_since, .. } in profiles {
+    for wire::AssignedProfile { name: profile, vnics, vhbas, releasing, bound_since, own_network, .. } in profiles {
         let adapter = |adapter, name: &str| wire::HeldAdapter {
             adapter,
             profile: profile.clone(),
@@ -93,7 +97,11 @@ pub fn held(message: &wire::DirectorMessage) -> Vec<wire::HeldAdapter> {
             bound_since: if *releasing { 0 } else { *bound_since },
             ..Default::default()
         };
-        held.extend(vnics.iter().map(|it| wire::HeldAdapter { mac: it.mac.clone(), ..adapter(it.adapter, &it.name) }));
+        held.extend(vnics.iter().map(|it| wire::HeldAdapter {
+            mac: it.mac.clone(),
+            own_network: *own_network,
+            ..adapter(it.adapter, &it.name)
+        }));
         held.extend(vhbas.iter().map(|it| {
             let (wwpn, wwnn, san) = (it.wwpn, it.wwnn, it.san.clone());
             wire::HeldAdapter { wwpn, wwnn, san, ..adapter(it.adapter, &it.name) }
@@ -122,10 +130,14 @@ fn read_timing(timing: wire::Timing) -> Timing {
 fn profile(
     profile: wire::AssignedProfile,
     vm_user: Option<u32>,
+    records: &Path,
     devices: &mut BTreeMap<AdapterId, Device>,
     assigned: &mut BTreeMap<AdapterId, AssignedVhba>,
 ) -> Result<AssignedProfile, MessageError> {
+    let network = Network::of(&profile, records)?;
     let wire::AssignedProfile {
+        own_network: _,
+        memory_bytes: _,
         max_restarts: _,
         maintenance: _,
         stopped: _,
@@ -150,7 +162,7 @@ fn profile(
     let name = Name::new(name)?;
     let vm_user = vm_user.filter(|_| vm);
     let port = vm_user.map(|user| VmPort { user, since: bound_since });
-    let vnics = vnics.into_iter().map(|it| vnic(it, port, devices));
+    let vnics = vnics.into_iter().map(|it| vnic(it, port, network.clone(), devices));
     let vhbas = vhbas.into_iter().map(|it| vhba(it, (&name, bound_since, &mounts), vm_user, assigned));
     let adapters = vnics.chain(vhbas).collect::<Result<_, _>>()?;
     let phase = match (prepared, releasing) {
@@ -200,6 +212,7 @@ fn routed(
 fn vnic(
     vnic: wire::AssignedVnic,
     vm: Option<VmPort>,
+    network: Network,
     devices: &mut BTreeMap<AdapterId, Device>,
 ) -> Result<AssignedAdapter, MessageError> {
     let wire::AssignedVnic {
@@ -226,6 +239,7 @@ fn vnic(
         trunk,
         further_macs,
         vm,
+        network,
     };
     devices.insert(adapter, device);
     routed(adapter, epoch, home, successors, carrying)

@@ -212,7 +212,7 @@ async fn run_until_told(
                 runner.disabled.extend(problems::failed(runner.datapath.repair()));
                 runner.look_at_datapaths();
                 // What had the name of a device may be gone.
-                if runner.reported.values().any(Option::is_some) || problems::lacks_tap(&runner.devices) {
+                if runner.reported.values().any(Option::is_some) || problems::is_any_lost(&runner.devices) {
                     runner.publish();
                 }
             }
@@ -343,7 +343,7 @@ impl Runner {
         let has_quorum_lease = !message.lacks_quorum_lease;
         self.applications.dependencies.on_assignment(&message.director, &message.profiles);
         let booting = self.applications.shared.system.clone().map(|system| (system, message.profiles.clone()));
-        let mut heard = match assignment::read(message, vm_user) {
+        let mut heard = match assignment::read(message, vm_user, &self.applications.shared.records) {
             Ok(heard) => heard,
             Err(error) => {
                 tracing::error!(%error, "cannot decode an assignment from a director");

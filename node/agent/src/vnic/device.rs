@@ -5,6 +5,8 @@ use std::collections::BTreeSet;
 use twinrail_datapath::edge::vm::VmPort;
 use twinrail_proto::domain::{MacAddress, Mtu, Name, VlanId};
 
+use crate::application::Network;
+
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Device {
     pub name: Name,
@@ -14,4 +16,5 @@ pub struct Device {
     pub trunk: BTreeSet<VlanId>,
     pub further_macs: bool,
     pub vm: Option<VmPort>,
+    pub network: Network,
 }

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use twinrail_common::status::reason::problem;
 use twinrail_common::telemetry::error_text;
+use twinrail_datapath::edge::own_network::is_absent;
 use twinrail_datapath::{EdgeError, Problem as DatapathProblem, PublishReport, mac_of, port_state};
 use twinrail_proto::domain::{AdapterId, Name, UplinkState};
 use twinrail_proto::grpc::internal::v1::HeldAdapter;
@@ -30,7 +31,7 @@ pub fn has_ipv6() -> bool {
 }
 
 pub fn is_vnic(has: &[HeldAdapter], device: &str) -> bool {
-    has.iter().any(|adapter| !adapter.mac.is_empty() && adapter.name == device)
+    has.iter().any(|adapter| !adapter.mac.is_empty() && !adapter.own_network && adapter.name == device)
 }
 
 /// The devices that could not be created or configured.
@@ -45,15 +46,22 @@ pub fn failed(report: PublishReport) -> impl Iterator<Item = (AdapterId, Problem
     })
 }
 
-/// The devices that an administrator has changed so that they pass no traffic. One that was renamed or moved to another network
-/// namespace is not examined.
+/// The devices that an administrator has changed so that they pass no traffic. One that was renamed or moved to a
+/// container is not examined.
 pub fn disabled(devices: &BTreeMap<AdapterId, Device>) -> BTreeMap<AdapterId, Problem> {
-    devices.iter().filter_map(|(id, device)| Some((*id, why_disabled(device)?))).collect()
+    devices
+        .iter()
+        .filter_map(|(id, device)| Some((*id, device.network.enter(|| Ok(why_disabled(device))).ok()??)))
+        .collect()
 }
 
-/// Whether the TAP device of a virtual machine was deleted. The datapath does not have it open, and so does not notice.
-pub fn lacks_tap(devices: &BTreeMap<AdapterId, Device>) -> bool {
-    devices.values().any(|it| it.vm.is_some() && port_state(it.name.as_str()) == Some(UplinkState::Missing))
+/// Whether the TAP device of a virtual machine was deleted, or a profile's own network has lost a vNIC. The datapath
+/// does not notice either.
+pub fn is_any_lost(devices: &BTreeMap<AdapterId, Device>) -> bool {
+    devices.values().any(|Device { name, vm, network, .. }| match network.file() {
+        Some(network) => is_absent(network, name.as_str()),
+        None => vm.is_some() && port_state(name.as_str()) == Some(UplinkState::Missing),
+    })
 }
 
 fn why_disabled(Device { name, mac, further_macs, vm, .. }: &Device) -> Option<Problem> {

@@ -33,6 +33,7 @@ pub fn server_table(
             avoided: avoided.by(id),
             paused: waiting.contains(&id),
             vm: device.vm,
+            network: device.network.file().map(Into::into),
         })
     });
     let directors = directors.iter().map(|(name, &rails)| Peer { name: name.clone(), rails });

@@ -41,6 +41,19 @@ pub enum ProfileCommand {
     /// This needs the role server-admin or cluster-admin, and works without a quorum. JSON output has one response per
     /// line.
     Logs(Logs),
+    /// Run a command in a profile's own network, with the mounts as its service sees them.
+    ///
+    /// Run this as root on the profile's server. It needs no credentials, and its exit status is that of the command.
+    Exec {
+        /// Name of the profile, as `twinrail server status` shows it.
+        name: String,
+        /// The agent's configuration file [default: /etc/twinrail/server.toml].
+        #[arg(long, value_name = "FILE")]
+        config: Option<std::path::PathBuf>,
+        /// The program and its arguments [default: a shell].
+        #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
+        command: Vec<std::ffi::OsString>,
+    },
     /// Create a profile and allocate its MAC addresses and WWNs.
     Create(NewProfile),
     /// Change a profile's description, mounts, service, recovery or spare settings.
@@ -176,6 +189,7 @@ impl ProfileCommand {
                 session.print_one(&get(session, &full(ResourceKind::Profile, &name), session.stale_ok()).await?);
             }
             Self::Logs(logs) => logs.run(session).await?,
+            Self::Exec { .. } => unreachable!("the binary runs the command itself"),
             Self::Create(new) => new.run(session).await?,
             Self::Update(change) => change.run(session).await?,
             Self::Rename { name, new_name: new_id, precondition } => {

@@ -57,12 +57,21 @@ pub struct SettingOptions {
     after: Vec<Dependency>,
     /// Memory that the profile needs on a server, such as 48GiB, or 0 for none.
     ///
-    /// The cluster chooses only servers that have this much left. It does not limit what the service uses.
+    /// The cluster chooses only servers that have this much left. With --own-network, it also limits the service.
     #[arg(long, value_name = "SIZE")]
     memory: Option<Memory>,
     /// Which profiles get the room on spares first [default for a new profile or template: normal]
     #[arg(long, value_enum)]
     priority: Option<Priority>,
+    /// Give the vNICs and the service a network namespace of their own.
+    ///
+    /// Device names, addresses and ports then do not clash with those of other profiles on the server. Changing this
+    /// restarts the service of a deployed profile.
+    #[arg(long)]
+    own_network: bool,
+    /// Use the server's network (default).
+    #[arg(long, conflicts_with = "own_network")]
+    no_own_network: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, ValueEnum)]
@@ -111,6 +120,7 @@ impl SettingOptions {
             quorum_grace: set_or_cleared(self.quorum_grace, self.default_quorum_grace),
             after: (!self.after.is_empty()).then(|| self.after.iter().filter_map(|name| name.0.clone()).collect()),
             memory: self.memory,
+            own_network: switched(self.own_network, self.no_own_network),
             priority: self.priority.map(|priority| match priority {
                 Priority::High => domain::Priority::High,
                 Priority::Normal => domain::Priority::Normal,
@@ -172,6 +182,7 @@ pub fn setting_facts(fields: &ApplicationFields) -> Vec<(&'static str, String)> 
     }
     facts.extend((fields.memory_bytes > 0).then(|| ("memory", Memory::roughly(fields.memory_bytes))));
     facts.extend(unusual_priority(fields.priority).map(|priority| ("priority", priority.to_owned())));
+    facts.extend(fields.own_network.then(|| ("network", "its own".to_owned())));
     if fields.spare_old_server {
         facts.push(("old server", "becomes a spare after an automatic move".to_owned()));
     }
@@ -219,8 +230,9 @@ mod tests {
     use super::*;
 
     const ALL: &str = "--on-failure move --max-restarts 5 --apart db --spare-old-server --maintenance --after a,b \
-        --memory 1.5G --priority low";
-    const REMOVALS: [&str; 8] = [
+        --memory 1.5G --priority low --own-network";
+    const REMOVALS: [&str; 9] = [
+        "--no-own-network",
         "--on-failure nothing",
         "--max-restarts 0",
         "--no-apart",

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
-use twinrail_proto::domain::Name;
+use twinrail_proto::domain::{MAX_DIGEST_NAME, Name};
 
 use super::{CheckConfig, Problem};
 
@@ -27,6 +27,9 @@ pub struct ApplicationConfig {
     pub user: Option<String>,
     #[serde(default, skip_serializing)]
     pub check: Option<CheckConfig>,
+    /// Configuration files or directories that must be the same on a spare.
+    #[serde(default, skip_serializing)]
+    pub files: Vec<PathBuf>,
     /// Without a check, a start counts when the service has stayed up for this long.
     #[serde(default = "min_uptime_s")]
     pub min_uptime_s: u64,
@@ -69,8 +72,15 @@ impl ApplicationConfig {
             (_, Some(script)) if !script.is_absolute() => {
                 Some(format!("the script {script:?} is not an absolute path"))
             }
-            _ => self.out_of_range().or_else(|| self.check.as_ref()?.target(None).err()),
+            _ => {
+                self.out_of_range().or_else(|| self.invalid_file()).or_else(|| self.check.as_ref()?.target(None).err())
+            }
         }
+    }
+
+    fn invalid_file(&self) -> Option<String> {
+        let file = self.files.iter().find(|file| !file.is_absolute() || file.as_os_str().len() > MAX_DIGEST_NAME)?;
+        Some(format!("{file:?} in `files` is not an absolute path of at most {MAX_DIGEST_NAME} bytes"))
     }
 
     fn out_of_range(&self) -> Option<String> {
@@ -135,6 +145,7 @@ mod tests {
             ("unit = 'web@'", "suffix"),
             ("script = 'web.sh'", "absolute"),
             ("script = '/a'\ntimeout_s = 0", "1 to 3600"),
+            ("unit = 'a'\nfiles = ['redis.conf']", "absolute"),
             ("unit = 'a'\ncheck = {}", "exactly one"),
             ("unit = 'a'\ncheck = { port = 80, url = 'http://a' }", "exactly one"),
             ("unit = 'a'\ncheck = { port = 80, failures = 0 }", "`check.failures` must be"),

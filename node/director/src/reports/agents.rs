@@ -9,10 +9,13 @@ use tokio::sync::{Notify, mpsc, oneshot};
 use tonic::Status;
 use twinrail_common::clock;
 use twinrail_common::status::reason::reason_of;
+use twinrail_common::upgrade::has_own_networks;
 use twinrail_control::ServerPath;
 use twinrail_failover::Moment;
 use twinrail_failover::spares::{Defined, Offer};
-use twinrail_proto::domain::{AdapterId, CaStep, Epoch, Grade, Name, Prepared, Rail, Revision};
+use twinrail_proto::domain::{
+    AdapterId, CaStep, Digests, Epoch, Grade, MAX_DIGEST_NAME, MAX_DIGESTS, Name, Prepared, Rail, Revision,
+};
 use twinrail_proto::grpc::convert::read_path_grades;
 use twinrail_proto::grpc::internal::v1::device_report::Device;
 use twinrail_proto::grpc::internal::v1::inspect_server_response::Contact;
@@ -124,7 +127,10 @@ impl AgentHub {
     /// A server is not trusted to write to the operator's terminal, so only printable characters are kept.
     pub(crate) fn on_version(&self, server: &Name, session: u64, version: &str) {
         let printable = version.chars().filter(char::is_ascii_graphic).take(LONGEST_VERSION);
-        self.update(server, session, |agent| agent.version = printable.collect());
+        self.update(server, session, |agent| {
+            agent.version = printable.collect();
+            agent.offer.lacks_own_networks = !has_own_networks(version);
+        });
     }
 
     pub(crate) fn on_defined(&self, server: &Name, session: u64, defined: &[DefinedApplication]) {
@@ -134,6 +140,12 @@ impl AgentHub {
     /// The server's applications and devices. None: it is not attached.
     pub fn offer(&self, server: &Name) -> Option<Offer> {
         self.agents.lock().get(server).map(|agent| agent.offer.clone())
+    }
+
+    /// `None`: they are not known.
+    pub fn digests(&self, server: &Name, application: &Name) -> Option<Digests> {
+        Some(self.agents.lock().get(server)?.offer.applications.get(application)?.digests.clone())
+            .filter(|found| !found.is_empty())
     }
 
     pub fn memory(&self, server: &Name) -> Option<u64> {
@@ -345,9 +357,11 @@ impl AgentHub {
 }
 
 fn read_defined(defined: &[DefinedApplication]) -> BTreeMap<Name, Defined> {
-    let read = |DefinedApplication { name, exclusive, defect, uid, boots }: &DefinedApplication| {
+    let read = |DefinedApplication { name, exclusive, defect, uid, boots, digests }: &DefinedApplication| {
+        let digests = digests.iter().filter(|(file, _)| file.len() <= MAX_DIGEST_NAME).take(MAX_DIGESTS);
+        let digests = digests.map(|(file, digest)| (file.replace(char::is_control, "?"), *digest)).collect();
         let defect = (!defect.is_empty()).then(|| defect.replace(char::is_control, "?"));
-        Some((name.parse().ok()?, Defined { is_exclusive: *exclusive, defect, uid: *uid, boots: *boots }))
+        Some((name.parse().ok()?, Defined { is_exclusive: *exclusive, defect, uid: *uid, boots: *boots, digests }))
     };
     defined.iter().filter_map(read).collect()
 }

@@ -17,6 +17,7 @@ const required = true;
 export const application: Field[] = [
   flag("vm", "Virtual machine", { hint: "The server provides the adapters to QEMU, and does not use them itself." }),
   text("service", "Service", { hint: "An application that the server's configuration defines" }),
+  flag("own_network", "Own network", { hint: "Names, addresses and ports do not clash with those of other profiles." }),
   choice(
     "on_failure",
     "If the service fails",
@@ -80,6 +81,7 @@ export function applicationFacts(settings: Profile | Template): Record<string, C
   return {
     "Used by": vm && "a virtual machine",
     Service: service,
+    Network: settings.ownNetwork && "its own",
     Mounts: Object.entries(mounts)
       .map(([name, mount]) => mountText(name, mount))
       .join(", "),

@@ -176,8 +176,12 @@ fn an_update_needs_the_present_resource_only_for_the_fields_that_it_keeps() {
     let policy = |description: &str| v1::QosPolicy { description: description.into(), ..Default::default() };
     assert_eq!(Scope::Known.kept_fields(&policy("")).unwrap(), ["description"]);
     assert_eq!(Scope::Known.kept_fields(&policy("gold")), Some(Vec::new()));
-    let template =
-        v1::Template { vnics: [("a".into(), Default::default())].into(), on_failure: 1, ..Default::default() };
+    let template = v1::Template {
+        vnics: [("a".into(), Default::default())].into(),
+        on_failure: 1,
+        own_network: true,
+        ..Default::default()
+    };
     assert!(Scope::Known.kept_fields(&template).unwrap().contains(&"vnics".to_owned()));
     assert_eq!(Scope::Whole.kept_fields(&template), Some(Vec::new()));
 }

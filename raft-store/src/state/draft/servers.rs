@@ -28,8 +28,10 @@ impl Draft<'_> {
         let Some(before) = self.record().profiles.get(&profile.name).map(|versioned| &versioned.value) else {
             return true;
         };
+        let names = |profile: &Profile| profile.vnics.values().map(|vnic| profile.device_of(vnic)).collect::<Vec<_>>();
         before.binding != profile.binding
-            || !before.devices().eq(profile.devices())
+            || before.application.settings.own_network != profile.application.settings.own_network
+            || names(before) != names(profile)
             || !before.vhbas.keys().eq(profile.vhbas.keys())
     }
 
@@ -70,10 +72,12 @@ fn check_device_names(server: &Name, profiles: &[&Profile]) -> Result<(), Reject
     for &profile in profiles {
         let own = Profile::key(&profile.name).to_string();
         take("", &profile.name, profile.name_there(), &own)?;
+        let network =
+            if profile.application.settings.own_network { format!("{own} devices") } else { "device".to_owned() };
         for vnic in profile.vnics.values() {
             let path = adapter_path(&profile.name, AdapterKind::Vnic, &vnic.name);
             let device = profile.device_of(vnic);
-            take("device", &device, profile.adapter_there(vnic.id, &device), &path)?;
+            take(&network, &device, profile.adapter_there(vnic.id, &device), &path)?;
         }
         for vhba in profile.vhbas.values() {
             let path = adapter_path(&profile.name, AdapterKind::Vhba, &vhba.name);

@@ -1,6 +1,8 @@
 //! Claims on disks and addresses. The log orders them, so of two simultaneous writers exactly one is refused.
 
-use twinrail_proto::domain::{BindingPhase, Claims, MAX_ADAPTERS_PER_PROFILE, Name, Profile, Revision};
+use twinrail_proto::domain::{
+    BindingPhase, Claims, MAX_ADAPTERS_PER_PROFILE, MAX_DIGEST_NAME, MAX_DIGESTS, Name, Profile, Revision,
+};
 
 use super::checks::invalid;
 use crate::state::draft::Draft;
@@ -34,7 +36,9 @@ pub(super) fn replace(
 /// The claims come from a server, which must not be able to grow the state without bound.
 fn check_size(claims: &Claims) -> Result<(), Rejection> {
     let disks_fit = claims.disks.len() <= MAX_MOUNTS && claims.disks.iter().all(|disk| is_disk_name(disk));
-    if disks_fit && claims.addresses.len() <= MAX_ADAPTERS_PER_PROFILE * MAX_IP_ENTRIES {
+    let digests_fit =
+        claims.digests.len() <= MAX_DIGESTS && claims.digests.keys().all(|file| file.len() <= MAX_DIGEST_NAME);
+    if disks_fit && digests_fit && claims.addresses.len() <= MAX_ADAPTERS_PER_PROFILE * MAX_IP_ENTRIES {
         return Ok(());
     }
     Err(invalid("claims", "too many disks or addresses, or an invalid disk name"))

@@ -43,6 +43,11 @@ pub(super) fn check_edited(draft: &Draft<'_>) -> Result<(), Rejection> {
         if it.application.vm && (!it.application.mounts.is_empty() || has_addresses()) {
             return Err(host_settings(&Profile::key(&it.name).to_string()));
         }
+        if (it.application.vm || it.boots()) && it.application.settings.own_network {
+            let field = format!("{}.own_network", Profile::key(&it.name));
+            let problem = "a virtual machine or a diskless server already has its own network";
+            return Err(invalid(&field, problem.to_owned()));
+        }
         if changes_devices(draft.record().profiles.get(&it.name).map(|it| &it.value), it) {
             return Err(Rejection::VmDeployed { profile: it.name_there().clone() });
         }

@@ -157,8 +157,8 @@ pub enum Rejection {
     )]
     DeviceNameTaken { server: Name, name: Name, first: String, second: String },
     #[error(
-        "connections on server '{server}' could reach the wrong network: {conflict}; choose another server or another \
-         subnet"
+        "connections on server '{server}' could reach the wrong network: {conflict}; give one of the profiles \
+         --own-network, or choose another server"
     )]
     SubnetConflict { server: Name, conflict: String },
     #[error(

@@ -169,7 +169,7 @@ levels! {
     PendingRelease { Self { to: _, force: _, stopping_since: _ } => OLDEST }
     Prepared { Self { server: _, since: _ } => OLDEST }
     Renamed { Self { profile: _, adapters: _ } => OLDEST }
-    Claims { Self { disks: _, addresses: _, uid: _ } => OLDEST }
+    Claims { Self { disks: _, addresses: _, uid: _, digests } => Vocabulary::RELEASE_0_6.when(!digests.is_empty()) }
     Volume {
         Self { source: MountSource { adapter: _, lun: _, partition: _ }, name: _, target } => {
             Vocabulary::RELEASE_0_6.when(target.is_some())

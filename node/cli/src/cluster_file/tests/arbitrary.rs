@@ -78,9 +78,14 @@ fn access_list() -> impl Strategy<Value = AccessList> {
 
 fn settings() -> impl Strategy<Value = Settings> {
     let on_failure = prop_oneof![Just(OnFailure::Nothing), Just(OnFailure::Restart), Just(OnFailure::Move)];
-    let parts = (on_failure, of(1u32..=100), of(name()), any::<bool>(), any::<bool>(), of(0u32..=1_000_000));
+    let parts = (on_failure, of(1u32..=100), of(name()), any::<[bool; 3]>(), of(0u32..=1_000_000));
     (parts, btree_set(name(), 0..3), 0u64..5_000, 0usize..3).prop_map(
-        |((on_failure, max_restarts, apart, spare_old_server, maintenance, grace), after, mebibytes, priority)| {
+        |(
+            (on_failure, max_restarts, apart, [spare_old_server, maintenance, own_network], grace),
+            after,
+            mebibytes,
+            priority,
+        )| {
             Settings {
                 memory: (mebibytes << 20).try_into().unwrap(),
                 priority: twinrail_proto::domain::Priority::ALL[priority],
@@ -91,6 +96,7 @@ fn settings() -> impl Strategy<Value = Settings> {
                 apart,
                 spare_old_server,
                 maintenance,
+                own_network,
             }
         },
     )

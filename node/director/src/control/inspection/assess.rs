@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use futures::future::join_all;
 use tokio::time::{Instant, timeout_at};
+use twinrail_common::status::reason::problem;
 use twinrail_control::moves::silence::is_off;
 use twinrail_proto::domain::{AdapterId, AdapterKind, Name, ResourceKey, ResourceKind};
 use twinrail_proto::grpc::convert::{adapter_name, resource_name};
@@ -41,11 +42,21 @@ pub(super) async fn assess(cluster: &Cluster, impact: &Impact, mode: Mode) -> Ve
         all.extend(assess_cancellation(cluster, target, inspection.clone(), mode.deadline).await);
     }
     let moves = impact.servers.values().flat_map(|server| &server.moves).chain(&impact.prepares);
-    all.extend(moves.filter_map(|planned| assess_group(cluster, planned)));
+    all.extend(moves.flat_map(|planned| warnings_of(cluster, planned)));
     all.extend(impact.interrupted.iter().flat_map(|profile| dependencies::of_stop(cluster.core(), profile)));
     // Even a forced change waits for a flush that is making progress.
     all.iter_mut().for_each(|it| it.blocking &= !mode.force || it.reason() == Reason::DiskFlushing);
+    all.extend(impact.need_own_networks.iter().filter_map(|server| assess_agent(cluster, server)));
     all
+}
+
+fn assess_agent(cluster: &Cluster, server: &Name) -> Option<Disruption> {
+    cluster.core().reports.agents.offer(server)?.lacks_own_networks.then(|| Disruption {
+        resource: resource_name(ResourceKind::Server, server),
+        reason: Reason::ApplicationUnusable.into(),
+        text: format!("server {server} needs a newer agent for a profile with its own network"),
+        blocking: true,
+    })
 }
 
 /// Nothing runs on a server that is off, so nothing is disrupted there. One that is only silent keeps its disks and
@@ -141,12 +152,22 @@ pub(super) async fn assess_target(cluster: &Cluster, planned: &Move, deadline: I
     vec![Disruption { resource, reason: Reason::ServerOffline.into(), text, blocking: true }]
 }
 
-/// An operator may bring two profiles of a group together, and is only warned.
-fn assess_group(cluster: &Cluster, planned: &Move) -> Option<Disruption> {
+/// An operator may bring two profiles of a group together, or move to other software, and is only warned.
+fn warnings_of(cluster: &Cluster, Move { profile, to, .. }: &Move) -> Vec<Disruption> {
+    let offer = cluster.core().reports.agents.offer(to).unwrap_or_default();
     let state = cluster.core().state.read();
-    let warning = not_apart(&state, &state.profiles().get(&planned.profile)?.value, &planned.to)?;
-    let resource = resource_name(ResourceKind::Profile, &planned.profile);
-    Some(Disruption { resource, reason: warning.reason, text: warning.text, blocking: false })
+    let Some(moving) = state.profiles().get(profile).map(|stored| &stored.value) else { return Vec::new() };
+    let differs = |file| {
+        problem(
+            Reason::FilesDiffer,
+            format!("server {to} differs from the present server of profile {profile} in {file}"),
+        )
+    };
+    let warnings = not_apart(&state, moving, to).into_iter().chain(offer.differing_file(moving).map(differs));
+    let resource = || resource_name(ResourceKind::Profile, profile);
+    warnings
+        .map(|warning| Disruption { resource: resource(), reason: warning.reason, text: warning.text, blocking: false })
+        .collect()
 }
 
 /// A migration that completes after its move was cancelled would leave the guest without devices.

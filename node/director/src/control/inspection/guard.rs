@@ -74,7 +74,8 @@ async fn call_guarded(
         let disruptions = vec![Disruption { blocking: false, ..disruption }];
         return Ok(Checked { applied: cluster.call(request, deadline).await?, disruptions, ..Checked::default() });
     }
-    if !matches!(&request.intent, Intent::Apply(operation) if can_disrupt(operation)) {
+    if !matches!(&request.intent, Intent::Apply(operation) if can_disrupt(operation) || deploys_own_network(cluster, operation))
+    {
         return Ok(Checked { applied: cluster.call(request, deadline).await?, ..Checked::default() });
     }
     // Boxed, so that other calls have a small future.
@@ -139,6 +140,18 @@ async fn find_disruptions(
         disruptions = next;
     }
     disruptions
+}
+
+/// The server's agent may be too old for it.
+fn deploys_own_network(cluster: &Cluster, operation: &Operation) -> bool {
+    let Operation::BindProfile { profile, .. } = operation else { return false };
+    cluster
+        .core()
+        .state
+        .read()
+        .profiles()
+        .get(profile)
+        .is_some_and(|stored| stored.value.application.settings.own_network)
 }
 
 /// Other operations skip the check, which costs a round trip to the leader.

@@ -25,6 +25,8 @@ pub struct Impact {
     pub cancels: Option<(Name, Inspection)>,
     /// The profiles that leave their servers, or whose applications are stopped.
     pub interrupted: BTreeSet<Name>,
+    /// The servers that must be able to give a profile its own network.
+    pub need_own_networks: BTreeSet<Name>,
 }
 
 #[derive(Debug, Default, PartialEq)]
@@ -67,6 +69,7 @@ impl Move {
     pub fn of(profile: &Profile, to: &Name) -> Self {
         // A device that is named after its MAC can only be the vNIC's own, which the target may still be removing.
         let named = profile.vnics.values().filter(|it| !profile.application.vm || it.device_name.is_some());
+        let named = named.filter(|_| !profile.application.settings.own_network);
         let device_names = named.map(|it| (it.id.0, profile.device_of(it).to_string())).collect();
         let service = profile.application.service.clone();
         Self {
@@ -123,6 +126,7 @@ impl Impact {
     }
 
     fn release(&mut self, profile: &Profile, to: Option<&Name>) {
+        self.need_own_networks.extend(to.filter(|_| profile.application.settings.own_network).cloned());
         let is_active = profile.binding.as_ref().is_some_and(|binding| binding.phase == BindingPhase::Active);
         self.interrupted.extend(is_active.then(|| profile.name.clone()));
         let Some(server) = self.on(profile) else { return };
@@ -141,6 +145,9 @@ impl Impact {
     }
 
     fn profile(&mut self, before: &Profile, after: &Profile) {
+        if let Some(binding) = after.binding.as_ref().filter(|_| after.application.settings.own_network) {
+            self.need_own_networks.insert(binding.target().unwrap_or(&binding.server).clone());
+        }
         if let Some(BindingPhase::Releasing { to }) = after.binding.as_ref().map(|it| &it.phase) {
             return self.release(before, to.as_ref());
         }
@@ -167,8 +174,13 @@ impl Impact {
         }
         let service = after.application.service.clone();
         server.new_services.extend(service.filter(|it| before.application.service.as_ref() != Some(it)));
+        let changes_network = before.application.settings.own_network != after.application.settings.own_network;
         for vnic in before.vnics.values() {
             match after.vnics.values().find(|it| it.id == vnic.id) {
+                Some(_) if changes_network => {
+                    let text = "the NIC is created again in another network namespace, and its connections end";
+                    server.stops.push((vnic.id, Reason::VnicChanged, text.to_owned()));
+                }
                 Some(after) => {
                     server.stops.extend(vnic_change(vnic, after).map(|it| (vnic.id, Reason::VnicChanged, it)))
                 }
@@ -321,7 +333,9 @@ fn application_change(before: &Application, after: &Application) -> Option<Strin
     let remounts = unmounts || after.mounts.len() != before.mounts.len();
     match &before.service {
         Some(service) if after.service != before.service => Some(format!("service {service} is stopped")),
-        Some(service) if remounts => Some(format!("service {service} is restarted")),
+        Some(service) if remounts || after.settings.own_network != before.settings.own_network => {
+            Some(format!("service {service} is restarted"))
+        }
         _ => unmounts.then(|| "file systems are unmounted".to_owned()),
     }
 }

@@ -11,7 +11,7 @@ use tokio_stream::StreamExt;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status, Streaming};
 use twinrail_common::clock;
-use twinrail_common::upgrade::{can_join, too_old};
+use twinrail_common::upgrade::{can_join, has_own_networks, too_old};
 use twinrail_control::repair::Observations;
 use twinrail_control::{AgentEvent, Event};
 use twinrail_failover::grace::Boot;
@@ -173,6 +173,20 @@ impl Attaching {
     }
 }
 
+/// Such a profile may have been deployed while the server was offline.
+fn check_own_networks(state: &State, server: &Name, version: &str) -> Result<(), Status> {
+    match state
+        .profiles_on(server)
+        .find(|profile| profile.application.settings.own_network && !has_own_networks(version))
+    {
+        Some(profile) => Err(Status::failed_precondition(format!(
+            "profile {} has its own network, which this agent cannot provide; upgrade the agent",
+            profile.name
+        ))),
+        None => Ok(()),
+    }
+}
+
 fn address(field: &str, text: &str) -> Result<std::net::IpAddr, Status> {
     text.parse().map_err(|_| Status::invalid_argument(format!("{field}: {text:?} is not an IP address")))
 }
@@ -200,6 +214,7 @@ impl AgentService for AgentEndpoint {
         self.core.reports.claims.settled(&server, machine.rails);
         lay_to_rest(&self.core, &server, &attach.has).await?;
         settle_bindings(&self.core, &server, &attach.has).await?;
+        check_own_networks(&self.core.state.read(), &server, &attach.version)?;
         let (sender, receiver) = mpsc::channel(OUTGOING);
         let (session, wake) = self.core.reports.agents.attach(&server, sender.downgrade());
         self.core.reports.agents.on_version(&server, session, &attach.version);

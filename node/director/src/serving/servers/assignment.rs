@@ -66,6 +66,8 @@ fn profile(core: &Core, state: &State, profile: &Profile) -> AssignedProfile {
         needs_permit: permit::is_needed(profile),
         claims: disk_claims::assigned(state, profile, &request),
         vm: profile.application.vm,
+        own_network: profile.application.settings.own_network,
+        memory_bytes: profile.application.settings.memory.bytes(),
         max_restarts: profile.application.settings.restart_limit().unwrap_or_default(),
         maintenance: profile.application.settings.maintenance,
         stopped: profile.is_stopped(),

@@ -82,7 +82,11 @@ pub(super) fn request(core: &Core, state: &State, profile: &Profile) -> Option<R
     let report = report.filter(|report| report.revision == revision.0).unwrap_or_default();
     let committed = &binding.claims;
     let is_running = report.status.is_some_and(|status| status.state() == ApplicationState::Running);
+    let service = profile.application.service.as_ref().filter(|_| state.level() >= Vocabulary::RELEASE_0_6);
+    let digests =
+        |service| core.reports.agents.digests(&binding.server, service).unwrap_or_else(|| committed.digests.clone());
     let mut claims = Claims {
+        digests: service.map(digests).unwrap_or_default(),
         uid: if is_running { report.uid } else { committed.uid },
         disks: report.disks.map_or_else(|| committed.disks.clone(), |disks| disks.names.into_iter().collect()),
         addresses: report.addresses.as_ref().map_or_else(|| committed.addresses.clone(), read_address_claims),

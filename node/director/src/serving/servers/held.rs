@@ -75,7 +75,7 @@ impl Identities {
 
     fn add(
         &mut self,
-        HeldAdapter { adapter, profile, name, mac, wwpn, wwnn, san, bound_since: _ }: &HeldAdapter,
+        HeldAdapter { adapter, profile, name, mac, wwpn, wwnn, san, bound_since: _, own_network: _ }: &HeldAdapter,
     ) -> Option<()> {
         // No adapter has 0, and the numbers of new ones must not run out.
         if !(1..u32::MAX / 2).contains(adapter) {
