@@ -189,7 +189,7 @@ fn other_files_are_no_cover(lab: &Lab, cli: &Cli) -> Result<()> {
         "s1",
         &format!("cd {directory}; cp neighbours.sh s1/old; echo '# old' >> s1/old; mount --bind s1/old neighbours.sh"),
     )?;
-    coverage_has(&format!("s1 differs from the profile's server in {directory}/neighbours.sh"))?;
+    coverage_has("s1 differs from the profile's server in the application's script")?;
     let warnings = cli.remarks("profile move own13 --to s1")?;
     ensure!(warnings.contains("s1 differs from"), "{warnings}");
     cli.run("server update s1 --shared-spare false").map(drop)

@@ -13,7 +13,9 @@ use super::systemctl::Properties;
 
 /// The properties that [`files_of_unit`] reads.
 pub const UNIT_PROPERTIES: &str = "FragmentPath,DropInPaths,ExecStart";
-const DEFINITION: &str = "the application's definition";
+/// These stand in place of a file's name.
+const UNIT: &str = "the name of the application's unit";
+const SCRIPT: &str = "the application's script";
 /// The files are read every few seconds. The rest of a longer one counts only by its length.
 const MAX_BYTES: u64 = 4 << 20;
 
@@ -29,8 +31,7 @@ pub fn files_of_unit(properties: &Properties) -> Vec<PathBuf> {
 pub fn of(application: &ApplicationConfig, unit_files: Vec<PathBuf>) -> Result<Digests, String> {
     // Another check or timeout loses no data, and must not prevent a takeover.
     let ApplicationConfig { unit, script, files, .. } = application;
-    let definition = serde_json::to_vec(&(unit, script)).map_err(|error| error.to_string())?;
-    let mut digests = Digests::from([(DEFINITION.to_owned(), digest(&definition))]);
+    let mut digests: Digests = unit.iter().map(|unit| (UNIT.to_owned(), digest(unit.as_bytes()))).collect();
     let mut unread: Vec<PathBuf> = unit_files.into_iter().chain(script.clone()).chain(files.clone()).collect();
     for _ in 0..2 * MAX_DIGESTS {
         let Some(path) = unread.pop() else { break };
@@ -40,7 +41,9 @@ pub fn of(application: &ApplicationConfig, unit_files: Vec<PathBuf>) -> Result<D
             let entries = path.read_dir().map_err(failed)?.flatten().map(|entry| entry.path());
             unread.extend(entries.filter(|entry| (entry.is_file() || entry.is_dir()) && !is_hidden(entry)));
         } else {
-            digests.insert(path.display().to_string(), of_file(&path).map_err(failed)?);
+            // A script may have another path on each server.
+            let name = if Some(&path) == script.as_ref() { SCRIPT.to_owned() } else { path.display().to_string() };
+            digests.insert(name, of_file(&path).map_err(failed)?);
         }
     }
     if !unread.is_empty() || digests.len() > MAX_DIGESTS {
@@ -78,11 +81,22 @@ mod tests {
 
     #[test]
     fn the_digest_of_a_definition_is_the_same_in_every_release_and_ignores_the_monitoring() {
-        let expected = digest(br#"["db.service",null]"#);
+        let expected = digest(b"db.service");
         for keys in ["", "timeout_s = 9\ncheck = { port = 80, interval_s = 1 }"] {
-            assert_eq!(digests(keys).unwrap()[DEFINITION], expected, "{keys}");
+            assert_eq!(digests(keys).unwrap()[UNIT], expected, "{keys}");
         }
         assert_eq!(digest(b"abc").to_le_bytes(), [0xba, 0x78, 0x16, 0xbf, 0x8f, 0x01, 0xcf, 0xea]);
+    }
+
+    #[test]
+    fn only_the_content_of_a_script_counts() {
+        let directory = tempfile::tempdir().unwrap();
+        let [one, same, other] = [("a", "true"), ("b", "true"), ("c", "false")].map(|(name, text)| {
+            let path = directory.path().join(name);
+            std::fs::write(&path, text).unwrap();
+            of(&toml::from_str(&format!("name = 'db'\nscript = {path:?}")).unwrap(), Vec::new()).unwrap()
+        });
+        assert!(one == same && one != other);
     }
 
     #[test]
