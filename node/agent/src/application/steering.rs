@@ -1,4 +1,4 @@
-//! Puts the [exits](super::exits) of a service on the server's network in force on its control group.
+//! Applies the [exits](super::exits) of a service on the server's network to its control group.
 //!
 //! That happens before the service's first command: the agent does it for a script, and the [drop-in](super::drop_in) for
 //! a unit.
