@@ -39,8 +39,13 @@ impl Priority {
     /// Applies to the calling thread, and those that it starts. Returns whether it is now a real-time thread. Where that
     /// is not allowed it only gets its niceness, and without CAP_SYS_NICE it runs as ordinary programs do.
     pub fn take(self) -> bool {
-        if self.realtime().is_some_and(|priority| set_realtime(priority).is_ok()) {
-            return true;
+        match self.realtime().map(set_realtime) {
+            Some(Ok(())) => return true,
+            Some(Err(error)) if self == Self::Beacons => tracing::warn!(
+                %error,
+                "cannot send beacons with real-time priority, so load on this machine may cause needless failovers"
+            ),
+            _ => {}
         }
         if let Err(error) = set_nice(self.niceness()) {
             tracing::info!(%error, ?self, "cannot raise a thread's priority; this needs CAP_SYS_NICE");

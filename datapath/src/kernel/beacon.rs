@@ -16,6 +16,7 @@ use twinrail_proto::rail::{ClusterTag, TUNNEL_PORT};
 
 use super::label;
 use crate::config::Role;
+use crate::link_speed::SERVER_MACVLANS;
 use crate::rail::Nanos;
 
 /// The interval of a director's beacons with the default timing.
@@ -104,25 +105,28 @@ pub fn beacon_group_v6(cluster: ClusterTag) -> Ipv6Addr {
     Ipv6Addr::new(0xff12, 0, 0, 0, 0, 0, 0x7405, u16::from(cluster.0 as u8))
 }
 
-/// Where the group cannot be joined, its beacons do not come, and the server asks for unicast.
+/// Where the group is not joined, its beacons do not come, and the server asks for unicast. A server on macvlan does not
+/// join: that driver leaves multicast from the wire to a work queue, which busy applications delay.
 fn open(role: Role, own: IpAddr, cluster: ClusterTag) -> std::io::Result<(UdpSocket, SocketAddr)> {
     let socket = UdpSocket::bind((own, 0))?;
     socket.set_nonblocking(true)?;
     mark_control(&socket)?;
+    let device = device_of_address(own)?.unwrap_or_default();
+    let joins = role == Role::Server && !SERVER_MACVLANS.contains(&device.as_str());
     let group = match own {
         IpAddr::V4(own) => {
             let group = beacon_group(cluster);
             socket.set_multicast_loop_v4(false)?;
-            if role == Role::Server {
+            if joins {
                 _ = socket.join_multicast_v4(&group, &own);
             }
             SocketAddr::from((group, TUNNEL_PORT))
         }
         IpAddr::V6(_) => {
             let group = beacon_group_v6(cluster);
-            let device = interface_index(&device_of_address(own)?.unwrap_or_default())? as u32;
+            let device = interface_index(&device)? as u32;
             socket.set_multicast_loop_v6(false)?;
-            if role == Role::Server {
+            if joins {
                 _ = socket.join_multicast_v6(&group, device);
             }
             SocketAddrV6::new(group, TUNNEL_PORT, 0, device).into()

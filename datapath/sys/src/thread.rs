@@ -3,8 +3,12 @@ use std::os::unix::process::CommandExt;
 use std::process::Command;
 
 use rustix::fs::{Mode, OFlags};
+use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
 use crate::check;
+
+/// The usual soft limit of open files. `select` cannot handle more.
+const SELECTABLE_FILES: u64 = libc::FD_SETSIZE as u64;
 
 /// Sets the niceness of the calling thread alone. Values below 0 need CAP_SYS_NICE.
 pub fn set_nice(nice: i32) -> io::Result<()> {
@@ -34,7 +38,8 @@ pub fn set_batching(batching: bool) -> io::Result<()> {
 }
 
 /// Keeps a child from inheriting what this process needs to serve disks: its priority, its exemptions from the OOM
-/// killer and from the limits on dirty pages, and its allocator's refusal of transparent huge pages.
+/// killer and from the limits on dirty pages, its allocator's refusal of transparent huge pages, and its limit of open
+/// files.
 pub fn reset_inherited_settings(command: &mut Command) {
     command.env_remove("RDMAV_ALLOW_DISASSOC_DESTROY");
     let reset = || {
@@ -43,6 +48,11 @@ pub fn reset_inherited_settings(command: &mut Command) {
         _ = set_batching(false);
         _ = rustix::process::configure_io_flusher_behavior(false);
         _ = rustix::thread::disable_transparent_huge_pages(false);
+        let files = getrlimit(Resource::Nofile);
+        _ = setrlimit(
+            Resource::Nofile,
+            Rlimit { current: files.current.map(|limit| limit.min(SELECTABLE_FILES)), ..files },
+        );
         let adjustment = rustix::fs::open(c"/proc/self/oom_score_adj", OFlags::WRONLY | OFlags::CLOEXEC, Mode::empty());
         _ = adjustment.and_then(|file| rustix::io::write(file, b"0"));
         Ok(())
