@@ -27,6 +27,7 @@
 //! | [`spares`] | when a server is lost, and which spare takes its profiles | "Release before activation" |
 //! | [`application`] | the order in which a server mounts, starts, stops, kills and unmounts | "One writer, one service" |
 //! | [`repair`] | when a server restarts a failed service, and when it gives up | none |
+//! | [`shutdown`] | who waits for whom when machines shut down | "Look before acting" |
 //! | [`agent`] | an adapter's route | "Plan, commit, execute", "Switch without waiting", "Release before activation" |
 //! | [`ahead`] | which director a server uses before a commit | "Switch without waiting" |
 //! | [`takeover`] | what a vHBA's new home does before its first command | "Storage fence" |
@@ -49,6 +50,7 @@ pub mod placement;
 pub mod quality;
 pub mod release;
 pub mod repair;
+pub mod shutdown;
 pub mod spares;
 pub mod takeover;
 mod time;

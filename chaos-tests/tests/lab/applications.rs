@@ -42,7 +42,7 @@ fn an_empty_disk_is_left_to_the_operator(lab: &Lab, cli: &Cli, site: &Site) -> R
 }
 
 fn changes_do_not_restart_it(lab: &Lab, cli: &Cli, site: &Site) -> Result<()> {
-    cli.must_fail("profile update shop --service wbe", "no application 'wbe'")?;
+    cli.must_fail("profile update shop --service wbe", "does not define the application wbe")?;
     cli.run(&format!("vnic update shop/www --route 192.0.2.0/24@{LAN_HOST}"))?;
     let has_route = || Ok(lab.script("s1", "ip route")?.contains(&format!("192.0.2.0/24 via {LAN_HOST} dev shop")));
     wait_until(WITHIN, "the route", has_route)?;

@@ -125,6 +125,12 @@ impl<'a> Fleet<'a> {
         spares.place(vec![vec![profile]], &[]).remove(0).target
     }
 
+    /// Why the profile cannot work on a server that an operator has chosen.
+    pub fn refusal(&self, profile: &'a Profile, server: &Name) -> Option<MoveProblem> {
+        let misfit = self.hosts.get(server)?.check_needs(profile).err()?;
+        Some(problem(misfit.reason(), format!("server {server} {misfit}{}", misfit.advice())))
+    }
+
     /// Set if the profile's server lacks the memory for it. An operator may choose such a server.
     pub fn overcommitment(&self, profile: &'a Profile) -> Option<MoveProblem> {
         let server = server_of(profile)?;

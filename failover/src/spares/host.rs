@@ -123,6 +123,30 @@ pub(super) enum Misfit<'a> {
     FailedBefore,
 }
 
+impl Misfit<'_> {
+    /// The name of a `twinrail.v1.Reason`, for a server that an operator has chosen.
+    pub fn reason(&self) -> &'static str {
+        match self {
+            Self::Diskless | Self::UnknownApplication(_) => "REASON_APPLICATION_UNKNOWN",
+            Self::ApplicationInUse(..) => "REASON_APPLICATION_IN_USE",
+            Self::DeviceName(_) | Self::SameDevice(..) => "REASON_DEVICE_NAME_TAKEN",
+            Self::NoIpv6 => "REASON_ADDRESS_FAILED",
+            Self::Subnet(_) => "REASON_SUBNET_CONFLICT",
+            _ => "REASON_APPLICATION_UNUSABLE",
+        }
+    }
+
+    /// What repairs it, if the text does not say so.
+    pub fn advice(&self) -> &'static str {
+        match self {
+            Self::UnknownApplication(_) => "; define it in a file in /etc/twinrail/applications.d",
+            Self::ApplicationInUse(..) => "; use a template unit, such as web@.service, or another server",
+            Self::DeviceName(_) => "; rename that device or the vNIC",
+            _ => "",
+        }
+    }
+}
+
 /// A server, with the profiles that are bound to it, moving to it, or planned for it.
 #[derive(Clone, Debug)]
 pub(super) struct Host<'a> {
@@ -162,6 +186,16 @@ impl<'a> Host<'a> {
         if server_of(profile) == Some(&self.server.name) {
             return Err(Misfit::SameServer);
         }
+        self.check_needs(profile)?;
+        let settings = &profile.application.settings;
+        if let Some(other) = self.others(profile).find(|other| settings.is_apart_from(&other.application.settings)) {
+            return Err(Misfit::Apart(&other.name));
+        }
+        if self.leniency == Leniency::Strict { self.check_bandwidth(profile) } else { Ok(()) }
+    }
+
+    /// Checks that the profile can work here at all. An operator may waive the other conditions.
+    pub fn check_needs(&self, profile: &'a Profile) -> Result<(), Misfit<'a>> {
         let offer = self.offer.ok_or(Misfit::Offline)?;
         if offer.is_diskless() && !profile.boots() {
             return Err(Misfit::Diskless);
@@ -190,7 +224,13 @@ impl<'a> Host<'a> {
                 return Err(Misfit::SameDevice(name, &other.name));
             }
         }
-        if let Some(name) = profile.devices().find(|name| offer.own_devices.contains(name)) {
+        // A device that is named after its MAC can only be the vNIC's own, which the server may still be removing.
+        let is_own_tap = |name: &Name| {
+            let mut unnamed =
+                profile.vnics.values().filter(|vnic| profile.application.vm && vnic.device_name.is_none());
+            unnamed.any(|vnic| profile.device_of(vnic) == *name)
+        };
+        if let Some(name) = profile.devices().find(|name| offer.own_devices.contains(name) && !is_own_tap(name)) {
             return Err(Misfit::DeviceName(name));
         }
         let is_copy = |adapter, address| self.policies.copies.contains(adapter, address);
@@ -200,14 +240,10 @@ impl<'a> Host<'a> {
         if offer.lacks_ipv6 && profile.needs_ipv6() {
             return Err(Misfit::NoIpv6);
         }
-        let settings = &profile.application.settings;
-        if offer.lacks_own_networks && settings.own_network {
+        if offer.lacks_own_networks && profile.application.settings.own_network {
             return Err(Misfit::NoOwnNetworks);
         }
-        if let Some(other) = self.others(profile).find(|other| settings.is_apart_from(&other.application.settings)) {
-            return Err(Misfit::Apart(&other.name));
-        }
-        if self.leniency == Leniency::Strict { self.check_bandwidth(profile) } else { Ok(()) }
+        Ok(())
     }
 
     fn check_bandwidth(&self, profile: &'a Profile) -> Result<(), Misfit<'a>> {

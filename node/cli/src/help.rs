@@ -30,6 +30,8 @@ const EXAMPLES: &[(&str, &str)] = &[
     ("director join", "--token-file d2.token"),
     ("director join", "--token-file d3.token --role witness"),
     ("cluster upgrade", "--dry-run"),
+    ("cluster reboot", "--dry-run"),
+    ("cluster reboot", "--label rack=a"),
     ("doctor", "--listen 10.71.1.1,10.72.1.1"),
     ("doctor", "--peer 10.71.1.1,10.72.1.1"),
     ("check-config", "/etc/twinrail/director.toml"),

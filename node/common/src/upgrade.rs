@@ -1,15 +1,17 @@
-//! The checks of a rolling upgrade. The leader and the client share them, because either may drive an upgrade.
+//! The checks of a rolling upgrade or reboot. The leader and the client share them, because either may drive an upgrade.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use twinrail_proto::grpc::v1;
+use twinrail_proto::grpc::v1::{self, ProfileState};
 
 use crate::drain::would_stay;
 use crate::names::short;
 
 /// The default time for each step of an upgrade. A director with a large store needs a while to start.
 pub const STEP_TIMEOUT: Duration = Duration::from_secs(120);
+/// The same for a reboot, which includes an upgrade of packages, and the firmware of a large server.
+pub const REBOOT_STEP_TIMEOUT: Duration = Duration::from_secs(20 * 60);
 /// Uplinks count as working until a restarted director has probed and reported them.
 pub const FIRST_REPORTS: Duration = Duration::from_secs(3);
 /// Maximum number of components that an error names.
@@ -47,6 +49,8 @@ pub struct Survey {
     pub cluster: v1::Cluster,
     pub servers: Vec<v1::Server>,
     pub profiles: Vec<v1::Profile>,
+    /// A profile that does not work is a fault too. The upgrades of earlier releases have not stored those.
+    pub includes_applications: bool,
 }
 
 impl Survey {
@@ -103,6 +107,11 @@ impl Survey {
                 faults.push(format!("adapter {}", short(name)));
             }
         }
+        let works = |status: &v1::ProfileStatus| matches!(status.state(), ProfileState::Ready | ProfileState::Stopped);
+        let failing = self.profiles.iter().filter(|profile| !profile.status.as_ref().is_some_and(works));
+        faults.extend(
+            failing.filter(|_| self.includes_applications).map(|profile| format!("profile {}", short(&profile.name))),
+        );
         faults
     }
 
@@ -205,6 +214,7 @@ mod tests {
             cluster: v1::Cluster { directors, leader: D1.into(), losses_tolerated: 1, ..Default::default() },
             servers: vec![server],
             profiles: vec![v1::Profile { binding, vnics: [("eth0".into(), vnic)].into(), ..Default::default() }],
+            includes_applications: false,
         }
     }
 

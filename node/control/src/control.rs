@@ -13,7 +13,7 @@ use twinrail_failover::timing::InForce;
 use twinrail_failover::uplinks::san_lost_after;
 use twinrail_failover::{Health, Moment};
 use twinrail_proto::domain::{AdapterId, Director, Epoch, Name, ResourceKind, Timing};
-use twinrail_raft_store::state::{State, Vocabulary};
+use twinrail_raft_store::state::{ClusterStop, State, Vocabulary};
 
 use crate::agents::{Agents, News};
 use crate::enforcement::Enforcement;
@@ -46,6 +46,8 @@ pub struct Control {
     cluster_timing: Option<Timing>,
     /// The finalised level, as the agents were last told.
     level: Vocabulary,
+    /// The stop of the cluster, as the agents were last told.
+    stop: Option<ClusterStop>,
     liveness: Liveness,
     agents: Agents,
     uplinks: Uplinks,
@@ -78,6 +80,7 @@ impl Control {
             timing_in_use: None,
             cluster_timing: None,
             level: state.level(),
+            stop: state.cluster_stop().cloned(),
             liveness: Liveness::new(own.clone()),
             agents: Agents::default(),
             uplinks: Uplinks::new(own.clone(), state, now.wall),
@@ -111,7 +114,8 @@ impl Control {
         let mut effects = Vec::new();
         self.follow_timing(state, now.moment, &mut effects);
         self.permits.follow_duration(state, now.moment);
-        if std::mem::replace(&mut self.level, state.level()) != state.level() {
+        if self.level != state.level() || self.stop.as_ref() != state.cluster_stop() {
+            (self.level, self.stop) = (state.level(), state.cluster_stop().cloned());
             effects.push(Effect::NotifyAgents(None));
         }
         events.into_iter().for_each(|it| self.take(it, state, now, &mut effects));

@@ -62,6 +62,18 @@ impl<'a> Outline<'a> {
         self
     }
 
+    /// Replaces these profiles.
+    pub(crate) fn with_profiles(mut self, profiles: impl Iterator<Item = &'a Profile>) -> Self {
+        self.profiles.extend(profiles.map(|profile| (&profile.name, profile)));
+        self
+    }
+
+    pub(crate) fn profiles_on(&self, server: &Name) -> impl Iterator<Item = &'a Profile> {
+        let is_there =
+            move |profile: &&Profile| profile.binding.as_ref().is_some_and(|binding| binding.server == *server);
+        self.profiles.values().copied().filter(is_there)
+    }
+
     pub fn fleet(&self, agents: &'a Agents) -> Fleet<'a> {
         let guarantees = self.state.qos_policies().iter().map(|(name, stored)| (name, stored.value.guarantee().into()));
         let restricted = self.lans.iter().filter(|(_, lan)| !lan.limits.restrictions().is_empty());

@@ -9,8 +9,8 @@
 //! | has never started after a move for a failure, and has no further spare | `Revert` to its first server, if that fits |
 //! | is stable after such moves | `Settle`, which resets their limit |
 //!
-//! Nothing happens in maintenance, or while another move is under way. A move that is only pending is replaced.
-//! [`moves`](crate::moves) does the other steps.
+//! Nothing happens in maintenance, in a stopped cluster, or while another move is under way. A move that is only pending
+//! is replaced. [`moves`](crate::moves) does the other steps.
 
 use twinrail_failover::permit;
 use twinrail_failover::repair::Condition;
@@ -32,7 +32,7 @@ impl Recoveries {
     /// A report counts only if it comes from the profile's own server, and is about the current revision.
     pub(crate) fn due<'a>(state: &State, reports: impl Iterator<Item = (&'a Name, &'a Observations)>) -> Option<Self> {
         let mut due = Observations::new();
-        for (server, observations) in reports {
+        for (server, observations) in reports.filter(|_| state.cluster_stop().is_none()) {
             for profile in state.profiles_on(server) {
                 let Some(observed) = observations.get(profile.name_there()) else { continue };
                 let is_current = state.profiles()[&profile.name].modified == observed.revision;

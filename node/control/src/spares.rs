@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use twinrail_failover::spares::{Agents, Decision, Fleet, Report, Signs, Watch, agree, is_protected};
+use twinrail_failover::spares::{Agents, Decision, Fleet, Offer, Policies, Report, Signs, Watch, agree, is_protected};
 use twinrail_failover::{Moment, permit};
 use twinrail_proto::domain::{AdapterId, MoveProblem, MoveState, Name, Profile, ProfileMove, Revision};
 use twinrail_raft_store::state::{MoveStep, Operation, State};
@@ -68,6 +68,13 @@ pub struct LostServers {
 
 pub fn fleet<'a>(state: &'a State, agents: &'a Agents) -> Fleet<'a> {
     Outline::of(state).fleet(agents)
+}
+
+/// [`Fleet::refusal`] at the cost of one server. The state checks the rules that involve the others in each commit.
+pub fn refusal(state: &State, offer: Offer, profile: &Profile, server: &Name) -> Option<MoveProblem> {
+    let (servers, agents) = ([&state.servers().get(server)?.value], Agents::from([(server.clone(), offer)]));
+    Fleet::new(servers.into_iter(), state.profiles_on(server), &agents, Policies::default(), |_| None)
+        .refusal(profile, server)
 }
 
 impl Spares {
@@ -183,7 +190,9 @@ impl Spares {
         if self.scanned.replace(state.revision()) == Some(state.revision()) {
             return;
         }
-        let protected = state.profiles().values().map(|it| &it.value).filter(|it| is_protected(it));
+        // No server is judged while the cluster is stopped, and all waits begin with its start.
+        let profiles = state.profiles().values().map(|it| &it.value).filter(|_| state.cluster_stop().is_none());
+        let protected = profiles.filter(|it| is_protected(it));
         let servers: BTreeSet<&Name> = protected.clone().flat_map(|it| &it.binding).map(|it| &it.server).collect();
         self.protected.retain(|server, _| servers.contains(server));
         for server in servers {

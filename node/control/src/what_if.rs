@@ -79,7 +79,7 @@ pub fn what_if<'a>(
 }
 
 /// The adapters of failed directors that no other director can serve.
-fn stranded(state: &State, world: &World) -> BTreeSet<AdapterId> {
+pub(crate) fn stranded(state: &State, world: &World) -> BTreeSet<AdapterId> {
     let failed = world.health.iter().filter(|(_, health)| **health == Health::Failed);
     world.view(state, |view| failed.flat_map(|(name, _)| placement::on_director_lost(view, name).stranded).collect())
 }
@@ -237,4 +237,4 @@ fn problem(reason: &str, text: impl Into<String>) -> MoveProblem {
 }
 
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;

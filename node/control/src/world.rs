@@ -66,7 +66,7 @@ impl Quorum {
 }
 
 /// What a director knows about the other machines in addition to the replicated state.
-#[derive(Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq)]
 pub struct World {
     pub(crate) health: BTreeMap<Name, Health>,
     pub(crate) reach: Reach,

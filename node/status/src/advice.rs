@@ -28,6 +28,7 @@ fn template(reason: Reason) -> Option<&'static str> {
         DirectorDrained => "When the maintenance is over, run `twinrail director resume NAME`.",
         ClusterOpen => "Unless this is intended, enable security: see docs/how-to/security.md.",
         UpgradeUnfinalized => "When all directors are upgraded, run `twinrail cluster finalize`.",
+        ClusterStopped => "When all machines are on, run `twinrail cluster start`.",
         RailDown => "Check the rail's switch and its power supply.",
         PathDown => "Check the cables and switch ports of NAME, then run `twinrail cluster paths`.",
         PathDegraded => {

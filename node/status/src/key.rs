@@ -13,6 +13,7 @@ pub(super) fn is_recorded(key: &ProblemKey) -> bool {
     matches!(
         reason(key),
         TaskFailed
+            | ClusterStopped
             | DirectorDrained
             | ApplicationStopped
             | Maintenance

@@ -11,6 +11,7 @@
 //! ```
 
 mod advice;
+pub mod cluster_stop;
 mod dependencies;
 pub mod disks;
 mod findings;
@@ -24,6 +25,7 @@ pub mod observed;
 mod paths;
 mod planned;
 pub mod profiles;
+mod progress;
 mod quality;
 mod restrictions;
 mod spread;
@@ -44,6 +46,11 @@ use observed::Observed;
 /// Everything that is wrong at this moment.
 pub fn detect(state: &State, observed: &Observed) -> Findings {
     let mut findings = Findings::default();
+    if state.cluster_stop().is_some() {
+        let text = "the cluster is stopped: no application starts, and takeovers and other problems are suspended";
+        findings.add(Severity::Warning, findings::CLUSTER, Reason::ClusterStopped, text);
+        return findings;
+    }
     machines::check_directors(state, observed, &mut findings);
     quality::check(observed, &mut findings);
     if let Some(cause) = &observed.no_quorum {

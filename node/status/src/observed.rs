@@ -106,6 +106,8 @@ pub struct ProfileReport {
     pub stand_ins: BTreeMap<AdapterId, Name>,
     pub disks: BTreeMap<AdapterId, DiskCounters>,
     pub application: Application,
+    /// The application is to be stopped, because the cluster is.
+    pub is_halted: bool,
     pub warnings: Vec<Cause>,
 }
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use twinrail_proto::domain::Severity::{self, Critical, Info, Warning};
-use twinrail_proto::domain::{AdminState, Goal, MoveState, Name, ProblemKey, Profile, Task, UnixMillis};
+use twinrail_proto::domain::{AdminState, Goal, MoveState, Name, ProblemKey, Profile, RollStep, Task, UnixMillis};
 use twinrail_proto::grpc::v1::Reason::*;
 use twinrail_raft_store::state::State;
 
@@ -45,7 +45,9 @@ fn requested_at(state: &State, profile: &Profile) -> Option<UnixMillis> {
     }
     let start = profile.service_state.started_at;
     let start = start.and_then(|revision| state.audit().rfind(|entry| entry.revision == revision));
-    start.map(|entry| entry.at).max(open_deployment(state, profile).map(|task| task.began))
+    let cluster_start = state.unfinished_task_of(None).filter(|(_, task)| task.goal == Goal::StartCluster);
+    let tasks = open_deployment(state, profile).into_iter().chain(cluster_start.map(|(_, task)| task));
+    start.map(|entry| entry.at).max(tasks.map(|task| task.began).max())
 }
 
 fn open_deployment<'s>(state: &'s State, profile: &Profile) -> Option<&'s Task> {
@@ -107,8 +109,16 @@ fn is_expected(state: &State, observed: &Observed, key: &ProblemKey) -> bool {
         QuorumAtRisk => directors(true).any(lacks_vote) && !directors(false).any(lacks_vote),
         NoSuccessor => directors(true).next().is_some() && !directors(false).any(cannot_serve),
         _ if is_of_manual_work(key) => profile.is_some_and(|found| found.value.application.settings.maintenance),
-        _ => is_of_server_in_maintenance(state, key),
+        _ => is_of_server_in_maintenance(state, key) || is_of_rebooting_server(state, key),
     }
+}
+
+fn is_of_rebooting_server(state: &State, key: &ProblemKey) -> bool {
+    let roll = state.running_roll().map(|(_, roll)| roll);
+    let rebooting =
+        roll.filter(|roll| matches!(roll.step, RollStep::Hook | RollStep::Restart { .. } | RollStep::Check));
+    let server = rebooting.and_then(|roll| roll.remaining.first()?.server());
+    server.is_some() && server == name_in(&key.subject, "servers/").as_ref()
 }
 
 fn is_drained(state: &State, director: &Name) -> bool {

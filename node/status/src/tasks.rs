@@ -8,27 +8,13 @@ use twinrail_proto::grpc::convert::write_move_problem;
 use twinrail_proto::grpc::v1::{ProfileState, Reason, TaskAction};
 use twinrail_raft_store::state::State;
 
+use super::cluster_stop::of_start;
 use super::observed::{Cause, Observed, ProfileReport, report_of};
+pub use super::progress::Progress;
 use super::verdict::{ProfileStatus, activity, status};
 
 /// How long a profile may wait on its new server for the agent or a device. The server limits a service's start itself.
 const ARRIVAL_TIMEOUT: Duration = Duration::from_secs(60);
-
-#[derive(Clone, Debug, PartialEq)]
-pub enum Progress {
-    /// What is happening, and what that waits for.
-    Unfinished(String, Option<Cause>),
-    Succeeded,
-    Failed(Cause),
-}
-
-impl Progress {
-    /// Whether the time in this state counts towards the arrival timeout. A grace or another profile may take longer.
-    pub fn can_time_out(&self) -> bool {
-        let Self::Unfinished(_, Some(cause)) = self else { return false };
-        !matches!(cause.reason(), Reason::WaitingForGrace | Reason::WaitingForProfile)
-    }
-}
 
 pub fn task_name(id: Revision) -> String {
     format!("tasks/t-{id}")
@@ -51,7 +37,10 @@ pub fn summary(goal: &Goal) -> String {
         Goal::Evacuate { server, to: _ } => format!("evacuate server {server}"),
         Goal::Refill { server } => format!("refill server {server}"),
         Goal::Drain { director } => format!("drain director {director}"),
-        Goal::Upgrade(upgrade) => format!("upgrade the directors to {}", upgrade.version),
+        Goal::Roll(roll) if roll.reboot.is_some() => "reboot the machines".to_owned(),
+        Goal::Roll(roll) => format!("upgrade the directors to {}", roll.version),
+        Goal::StopCluster => "stop the cluster".to_owned(),
+        Goal::StartCluster => "start the cluster".to_owned(),
     }
 }
 
@@ -72,8 +61,9 @@ pub fn reached_late(state: &State, observed: &Observed) -> Vec<Revision> {
         Goal::Evacuate { .. } | Goal::Refill { .. } => {
             !is_undone(state, goal) && !state.parts_of(id).any(Task::is_open)
         }
+        Goal::StartCluster => of_start(state, &observed.servers, Duration::ZERO) == Progress::Succeeded,
         // Only a new task can reach these.
-        Goal::Undeploy { .. } | Goal::Drain { .. } | Goal::Upgrade(_) => false,
+        Goal::Undeploy { .. } | Goal::Drain { .. } | Goal::Roll(_) | Goal::StopCluster => false,
     };
     let failed = state.tasks().iter().filter(|(_, task)| task.is_open_failure());
     failed.filter(|(id, task)| is_reached(**id, &task.goal)).map(|(id, _)| *id).collect()
@@ -86,6 +76,8 @@ fn is_undone(state: &State, goal: &Goal) -> bool {
             let bindings = state.profiles().values().filter_map(|profile| profile.value.binding.as_ref());
             bindings.flat_map(Binding::origins).any(|origin| origin == server)
         }
+        // The profiles that have not started have their own problems.
+        Goal::StartCluster => false,
         goal => !has_arrived(state, goal),
     }
 }
@@ -141,7 +133,8 @@ pub fn actions(state: &State, id: Revision, task: &Task) -> Vec<TaskAction> {
     let goal = &task.goal;
     if task.failure().is_some() {
         return match goal {
-            Goal::Upgrade(_) | Goal::Drain { .. } => vec![Retry, Dismiss],
+            Goal::Roll(_) | Goal::Drain { .. } | Goal::StopCluster => vec![Retry, Dismiss],
+            Goal::StartCluster => vec![Dismiss],
             _ if has_arrived(state, goal) => vec![Undeploy, Dismiss],
             _ => vec![Retry, Force, Dismiss],
         };
@@ -150,7 +143,8 @@ pub fn actions(state: &State, id: Revision, task: &Task) -> Vec<TaskAction> {
         binding_of(state, goal).and_then(|binding| binding.pending.as_ref()).is_some_and(|release| !release.force)
     };
     match goal {
-        Goal::Upgrade(_) | Goal::Drain { .. } => vec![Cancel],
+        Goal::Roll(_) | Goal::Drain { .. } => vec![Cancel],
+        Goal::StopCluster => vec![Retry, Cancel],
         Goal::Evacuate { .. } | Goal::Refill { .. } if state.parts_of(id).any(|part| can_force(&part.goal)) => {
             vec![Force]
         }

@@ -79,7 +79,8 @@ pub fn report(
     adapters: &BTreeMap<AdapterId, AdapterFacts>,
     application: Option<&ApplicationStatus>,
 ) -> ProfileReport {
-    let mut report = ProfileReport { revision, ..ProfileReport::default() };
+    let is_halted = profile.application.needs_stop() && state.halted_since(&profile.name).is_some();
+    let mut report = ProfileReport { revision, is_halted, ..ProfileReport::default() };
     for (&id, facts) in adapters {
         report.faults.extend(device_fault(profile, id, facts).map(|(_, cause)| (id, cause)));
         report.stand_ins.extend(facts.stand_in.clone().map(|director| (id, director)));
@@ -89,17 +90,17 @@ pub fn report(
         }
     }
     if let Some(status) = application {
-        report.application = judge_application(profile, status);
+        report.application = judge_application(status, is_halted || profile.is_stopped());
         report.warnings.extend(status.warnings.iter().cloned().map(Cause::from));
     }
     report
 }
 
-fn judge_application(profile: &Profile, status: &ApplicationStatus) -> Application {
+fn judge_application(status: &ApplicationStatus, should_be_stopped: bool) -> Application {
     let step_in = |state| status.steps.iter().find(|step| step.state() == state);
     let step = step_in(StepState::Failed).or(step_in(StepState::InProgress)).or(status.steps.last());
     let step = step.cloned().unwrap_or_default();
-    let wanted = if profile.is_stopped() { ApplicationState::Stopped } else { ApplicationState::Running };
+    let wanted = if should_be_stopped { ApplicationState::Stopped } else { ApplicationState::Running };
     match status.state() {
         state if state == wanted => Application::Ready,
         ApplicationState::Unspecified => Application::Unreported,
@@ -156,9 +157,13 @@ fn on_server(profile: &Profile, binding: &Binding, report: &ProfileReport) -> (P
             (ProfileState::Waiting, "pending".to_owned(), Some(unreported(Some(binding))))
         }
         (Application::Busy { waits_for, .. }, None) => {
-            let is_stopping =
-                profile.is_stopped() || binding.pending.as_ref().is_some_and(|it| it.stopping_since.is_some());
+            let is_stopping = report.is_halted
+                || profile.is_stopped()
+                || binding.pending.as_ref().is_some_and(|it| it.stopping_since.is_some());
             (ProfileState::Waiting, if is_stopping { "stopping" } else { "starting" }.to_owned(), waits_for.clone())
+        }
+        (Application::Ready, None) if report.is_halted => {
+            (ProfileState::Stopped, "stopped with the cluster".to_owned(), None)
         }
         (Application::Ready, None) if profile.is_stopped() => (ProfileState::Stopped, "stopped".to_owned(), None),
         (Application::Ready, None) if profile.has_application() => (ProfileState::Ready, "running".to_owned(), None),

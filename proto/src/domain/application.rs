@@ -160,6 +160,13 @@ pub struct MoveProblem {
 }
 
 impl ProfileMove {
+    /// The reason in `failure` if the profile leaves a server that shuts down.
+    pub const SHUTTING_DOWN: &str = "REASON_SHUTTING_DOWN";
+
+    pub fn is_handover(&self) -> bool {
+        self.failure.as_ref().is_some_and(|cause| cause.reason == Self::SHUTTING_DOWN)
+    }
+
     /// Whether the cluster began the move, and not an operator.
     pub fn is_automatic(&self) -> bool {
         self.server_lost || self.failure.is_some()

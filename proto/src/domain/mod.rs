@@ -28,12 +28,12 @@ mod problem;
 mod quality;
 mod resource;
 mod restrictions;
+mod roll;
 mod san;
 mod service;
 mod settings;
 mod task;
 mod timing;
-mod upgrade;
 mod uplink;
 mod volume;
 
@@ -67,6 +67,7 @@ pub use problem::{Acknowledgement, ClusterProblem, ProblemKey, Severity};
 pub use quality::{Grade, PacketCounts, PathGrades, PathQuality, PathReading, SequenceGaps};
 pub use resource::{Lan, Pool, PoolRanges, QosPolicy, Resource, ResourceKey, ResourceKind, Template, TemplateMode};
 pub use restrictions::{LanLimits, MAX_RESTRICTION_ENTRIES, Restrictions, VlanSet, VlanSetError};
+pub use roll::{Moves, Reboot, Roll, RollMachine, RollStep};
 pub use san::{
     ChapSecret, FcHba, FcPort, IscsiLogin, IscsiPort, LoginPolicy, LunChoice, LunNumber, MAX_LUNS, MAX_MASKED_WWPNS,
     MAX_PORTALS, MAX_SAN_DISKS, San, SanDigests, SanDisk, SanError, SanFence, SanFiles, SanKind, SanMasks, SanPort,
@@ -79,7 +80,6 @@ pub use settings::{
 };
 pub use task::{Goal, Task, TaskEnd, TaskResult};
 pub use timing::Timing;
-pub use upgrade::{Upgrade, UpgradeStep};
 pub use uplink::UplinkState;
 pub use volume::{MountSource, ROOT_MOUNT, Volume, describe_volume, is_same_volume, is_worldwide_volume};
 

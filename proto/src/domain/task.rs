@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{MoveProblem, Name, ResourceKey, ResourceKind, Revision, UnixMillis, Upgrade};
+use super::{MoveProblem, Name, ResourceKey, ResourceKind, Revision, Roll, UnixMillis};
 
 /// A task is identified by the revision at which it began.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -10,7 +10,7 @@ pub struct Task {
     pub goal: Goal,
     pub actor: String,
     pub began: UnixMillis,
-    /// The evacuation, refill or upgrade of which this task is a part.
+    /// The evacuation, refill, upgrade or reboot of which this task is a part.
     pub parent: Option<Revision>,
     pub end: Option<TaskEnd>,
     pub dismissed: bool,
@@ -19,13 +19,31 @@ pub struct Task {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Goal {
-    Deploy { profile: Name, server: Name },
-    Undeploy { profile: Name },
-    Move { profile: Name, to: Name },
-    Evacuate { server: Name, to: Option<Name> },
-    Refill { server: Name },
-    Drain { director: Name },
-    Upgrade(Box<Upgrade>),
+    Deploy {
+        profile: Name,
+        server: Name,
+    },
+    Undeploy {
+        profile: Name,
+    },
+    Move {
+        profile: Name,
+        to: Name,
+    },
+    Evacuate {
+        server: Name,
+        to: Option<Name>,
+    },
+    Refill {
+        server: Name,
+    },
+    Drain {
+        director: Name,
+    },
+    #[serde(rename = "upgrade")]
+    Roll(Box<Roll>),
+    StopCluster,
+    StartCluster,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -72,7 +90,7 @@ impl Goal {
             }
             Self::Evacuate { server, .. } | Self::Refill { server } => Some((ResourceKind::Server, server)),
             Self::Drain { director } => Some((ResourceKind::Director, director)),
-            Self::Upgrade(_) => None,
+            Self::Roll(_) | Self::StopCluster | Self::StartCluster => None,
         }
     }
 
@@ -85,7 +103,8 @@ impl Goal {
         match self {
             Self::Deploy { server: to, .. } | Self::Move { to, .. } => Some(to),
             Self::Evacuate { to, .. } => to.as_ref(),
-            Self::Undeploy { .. } | Self::Refill { .. } | Self::Drain { .. } | Self::Upgrade(_) => None,
+            Self::Undeploy { .. } | Self::Refill { .. } | Self::Drain { .. } => None,
+            Self::Roll(_) | Self::StopCluster | Self::StartCluster => None,
         }
     }
 
@@ -106,9 +125,8 @@ impl Goal {
             }
             Self::Refill { server } => follow(ResourceKind::Server, server),
             Self::Drain { director } => follow(ResourceKind::Director, director),
-            Self::Upgrade(upgrade) => {
-                upgrade.remaining.iter_mut().for_each(|name| follow(ResourceKind::Director, name));
-            }
+            Self::Roll(roll) => roll.visit_names(follow),
+            Self::StopCluster | Self::StartCluster => {}
         }
     }
 }

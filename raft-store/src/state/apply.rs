@@ -163,9 +163,10 @@ impl State {
         wwns.begin(changes.at, &changes.released.wwns);
     }
 
-    /// Updates the previous owners of quarantined identities after a profile or a SAN was renamed.
+    /// Updates the cluster's stop, and the previous owners of quarantined identities, after a profile or a SAN was renamed.
     fn follow_rename(&mut self, changes: &Changes) {
         if let Some((from, to)) = &changes.extras.renamed_profile {
+            self.rename_spared(from, to);
             let (from, to) = (format!("{}/", Profile::key(from)), format!("{}/", Profile::key(to)));
             let (macs, wwns) = self.quarantines();
             macs.rename(&from, &to);

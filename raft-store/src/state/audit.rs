@@ -253,12 +253,15 @@ fn describe_task_change(change: &TaskChange) -> (&'static str, String, String) {
     match change {
         TaskChange::BeginEvacuation { server, .. } => ("evacuate", format!("servers/{server}"), String::new()),
         TaskChange::BeginRefill { server, .. } => ("refill", format!("servers/{server}"), String::new()),
-        TaskChange::BeginUpgrade(upgrade) => {
-            ("upgrade", "cluster".to_owned(), format!(" to {}", cut(&upgrade.version)))
+        TaskChange::BeginRoll(roll) if roll.reboot.is_some() => {
+            ("reboot", "cluster".to_owned(), format!(", machines: {}", roll.remaining.len()))
         }
-        TaskChange::CancelUpgrade => ("cancel the upgrade of", "cluster".to_owned(), String::new()),
+        TaskChange::BeginRoll(roll) => ("upgrade", "cluster".to_owned(), format!(" to {}", cut(&roll.version))),
+        TaskChange::CancelRoll => ("cancel the upgrade or reboot of", "cluster".to_owned(), String::new()),
+        TaskChange::StopCluster => ("stop", "cluster".to_owned(), String::new()),
+        TaskChange::StartCluster => ("start", "cluster".to_owned(), String::new()),
         TaskChange::Dismiss(task) => ("dismiss", format!("tasks/t-{task}"), String::new()),
-        TaskChange::AdvanceUpgrade { .. } | TaskChange::Finish(_) | TaskChange::GoalsReached(_) => {
+        TaskChange::AdvanceRoll { .. } | TaskChange::Halt(_) | TaskChange::Finish(_) | TaskChange::GoalsReached(_) => {
             ("update", "tasks".to_owned(), String::new())
         }
     }
@@ -284,6 +287,7 @@ fn describe_step(step: &MoveStep) -> (&'static str, String) {
         MoveStep::Finish { problem: None, .. } => ("finish the move of", String::new()),
         MoveStep::Finish { problem: Some(problem), .. } => ("abandon the move of", format!(": {}", cut(&problem.text))),
         MoveStep::Replace { spare, .. } => ("move", format!(" from its lost server to {spare}")),
+        MoveStep::HandOver { spare } => ("move", format!(" to {spare}, because its server is shutting down")),
         MoveStep::Relocate { spare, failure, .. } => {
             ("move", format!(" to {spare} after a failure: {}", cut(&failure.text)))
         }

@@ -52,6 +52,8 @@ pub enum MoveStep {
     Relocate { spare: Name, failure: MoveProblem, force: bool },
     /// The application has never started on its spare: begins the move back to the server on which it first failed.
     Revert { to: Name, failure: MoveProblem, force: bool },
+    /// The server is shutting down: begins a move to a spare, as `Stop` does.
+    HandOver { spare: Name },
     /// Begins a live move: the target creates its devices, and the binding stays active.
     Prepare { to: Name },
     /// The guest has resumed on the prepared target: begins the release.

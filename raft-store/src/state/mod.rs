@@ -22,6 +22,7 @@ mod bandwidth;
 pub(crate) mod branch;
 mod ca_change;
 mod ca_rotation;
+mod cluster_stop;
 mod command;
 pub mod compatibility;
 mod digest;
@@ -60,6 +61,7 @@ use twinrail_proto::domain::{
 
 pub use bandwidth::{Link, LinkLoad, LinkSpeeds, reservable};
 pub use ca_change::CaChange;
+pub use cluster_stop::ClusterStop;
 pub use command::{Command, MoveStep, Operation, ServiceAction};
 pub use compatibility::{Vocabulary, rules};
 pub use disks::LunRefusal;

@@ -11,6 +11,7 @@ use twinrail_proto::domain::{
 
 use super::Change;
 use super::bandwidth::{Link, LinkSpeeds};
+use super::cluster_stop::ClusterStop;
 use super::identity::History;
 
 /// The point at which a recovered or restored cluster diverged from the former cluster.
@@ -151,6 +152,8 @@ pub(super) struct Record {
     pub acknowledgements: BTreeMap<Name, Acknowledgement>,
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub tasks: BTreeMap<Revision, Task>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub stop: Option<ClusterStop>,
     pub answers: BTreeMap<Revision, Answer>,
     pub audit: VecDeque<AuditEntry>,
 }

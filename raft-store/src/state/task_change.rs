@@ -1,7 +1,7 @@
-//! The commands that change only tasks.
+//! The commands that change only tasks, and the stop of the cluster.
 
 use serde::{Deserialize, Serialize};
-use twinrail_proto::domain::{MoveProblem, Name, Revision, Upgrade};
+use twinrail_proto::domain::{MoveProblem, Name, Revision, Roll};
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -17,14 +17,24 @@ pub enum TaskChange {
         server: Name,
         parts: Vec<Revision>,
     },
-    /// Rejected while another upgrade is running.
-    BeginUpgrade(Box<Upgrade>),
+    /// Rejected while another roll is running, or the cluster is stopped.
+    #[serde(rename = "begin_upgrade")]
+    BeginRoll(Box<Roll>),
     /// Rejected if the task has ended.
-    AdvanceUpgrade {
+    #[serde(rename = "advance_upgrade")]
+    AdvanceRoll {
         task: Revision,
-        upgrade: Box<Upgrade>,
+        #[serde(rename = "upgrade")]
+        roll: Box<Roll>,
     },
-    CancelUpgrade,
+    #[serde(rename = "cancel_upgrade")]
+    CancelRoll,
+    /// Replaces a running roll.
+    StopCluster,
+    /// These profiles stop too, because nothing that starts after them runs any more.
+    Halt(Vec<Name>),
+    /// Rejected unless the cluster is stopped.
+    StartCluster,
     /// Ends tasks, each with the cause of its failure if it has failed. A task that has already ended is unchanged.
     Finish(Vec<(Revision, Option<MoveProblem>)>),
     Dismiss(Revision),
@@ -35,6 +45,6 @@ pub enum TaskChange {
 impl TaskChange {
     /// Whether an operator makes this change, and not the leader.
     pub(super) fn is_requested(&self) -> bool {
-        !matches!(self, Self::AdvanceUpgrade { .. } | Self::Finish(_) | Self::GoalsReached(_))
+        !matches!(self, Self::AdvanceRoll { .. } | Self::Halt(_) | Self::Finish(_) | Self::GoalsReached(_))
     }
 }

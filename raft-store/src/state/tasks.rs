@@ -5,8 +5,8 @@
 use std::collections::BTreeMap;
 
 use twinrail_proto::domain::{
-    AdminState, Director, FailoverCause, Goal, Name, ProfileMove, Resource, ResourceKind, Revision, Task, TaskEnd,
-    TaskResult, Upgrade,
+    AdminState, Director, FailoverCause, Goal, Name, ProfileMove, Resource, ResourceKind, Revision, Roll, Task,
+    TaskEnd, TaskResult,
 };
 
 use super::audit::cut;
@@ -33,6 +33,7 @@ impl Operation {
                     MoveStep::Prepare { to }
                     | MoveStep::Revert { to, .. }
                     | MoveStep::Replace { spare: to, .. }
+                    | MoveStep::HandOver { spare: to }
                     | MoveStep::Relocate { spare: to, .. },
                 ..
             } => release(profile, Some(to)),
@@ -45,7 +46,9 @@ impl Operation {
                 Goal::Evacuate { server: server.clone(), to: to.clone() }
             }
             Self::ChangeTask(TaskChange::BeginRefill { server, .. }) => Goal::Refill { server: server.clone() },
-            Self::ChangeTask(TaskChange::BeginUpgrade(upgrade)) => Goal::Upgrade(upgrade.clone()),
+            Self::ChangeTask(TaskChange::BeginRoll(roll)) => Goal::Roll(roll.clone()),
+            Self::ChangeTask(TaskChange::StopCluster) => Goal::StopCluster,
+            Self::ChangeTask(TaskChange::StartCluster) => Goal::StartCluster,
             _ => return None,
         })
     }
@@ -64,22 +67,25 @@ impl State {
         self.record.tasks.values().filter(move |task| task.parent == Some(parent))
     }
 
-    pub fn running_upgrade(&self) -> Option<(Revision, &Upgrade)> {
+    pub fn running_roll(&self) -> Option<(Revision, &Roll)> {
         let (id, task) = self.unfinished_task_of(None)?;
-        if let Goal::Upgrade(upgrade) = &task.goal { Some((id, upgrade)) } else { None }
+        if let Goal::Roll(roll) = &task.goal { Some((id, roll)) } else { None }
     }
 
-    fn unfinished_task_of(&self, subject: Option<(ResourceKind, &Name)>) -> Option<(Revision, &Task)> {
+    /// The subject `None` is the whole cluster.
+    pub fn unfinished_task_of(&self, subject: Option<(ResourceKind, &Name)>) -> Option<(Revision, &Task)> {
         self.unfinished_tasks().find(|(_, task)| task.goal.subject() == subject)
     }
 
     pub(super) fn check_task_change(&self, change: &TaskChange) -> Result<(), Rejection> {
-        let problem = match (change, self.running_upgrade().map(|(id, _)| id)) {
-            (TaskChange::BeginUpgrade(_), Some(running)) => {
-                format!("an upgrade is already running as task t-{running}")
+        let problem = match (change, self.running_roll().map(|(id, _)| id)) {
+            (TaskChange::BeginRoll(_), Some(running)) => {
+                format!("an upgrade or reboot is already running as task t-{running}")
             }
-            (TaskChange::CancelUpgrade, None) => "no upgrade is running".to_owned(),
-            (TaskChange::AdvanceUpgrade { task, .. }, running) if running != Some(*task) => {
+            (TaskChange::BeginRoll(_), _) if self.cluster_stop().is_some() => "the cluster is stopped".to_owned(),
+            (TaskChange::StartCluster, _) if self.cluster_stop().is_none() => "the cluster is not stopped".to_owned(),
+            (TaskChange::CancelRoll, None) => "no upgrade is running, and no reboot".to_owned(),
+            (TaskChange::AdvanceRoll { task, .. }, running) if running != Some(*task) => {
                 format!("task t-{task} has ended")
             }
             (TaskChange::Dismiss(task), _) if self.tasks().get(task).and_then(Task::failure).is_none() => {
@@ -134,7 +140,7 @@ impl State {
         let id = self.record.revision;
         self.end_task_of(goal.subject(), TaskResult::Replaced(id));
         self.dismiss_tasks_of(goal.subject());
-        let parent = self.running_upgrade().map(|(id, _)| id).filter(|_| matches!(goal, Goal::Drain { .. }));
+        let parent = self.running_roll().map(|(id, _)| id).filter(|_| matches!(goal, Goal::Drain { .. }));
         let task = Task { goal, actor: cut(actor), began: self.record.last_at, parent, end: None, dismissed: false };
         self.record.tasks.insert(id, task);
     }
@@ -153,11 +159,14 @@ impl State {
                 }
                 self.end_group(id);
             }
-            TaskChange::BeginUpgrade(_) => {}
-            TaskChange::AdvanceUpgrade { task, upgrade } => {
-                self.record.tasks.entry(*task).and_modify(|task| task.goal = Goal::Upgrade(upgrade.clone()));
+            TaskChange::BeginRoll(_) => {}
+            TaskChange::AdvanceRoll { task, roll } => {
+                self.record.tasks.entry(*task).and_modify(|task| task.goal = Goal::Roll(roll.clone()));
             }
-            TaskChange::CancelUpgrade => self.end_task_of(None, TaskResult::Cancelled),
+            TaskChange::CancelRoll => self.end_task_of(None, TaskResult::Cancelled),
+            TaskChange::StopCluster => self.stop_cluster(),
+            TaskChange::Halt(profiles) => self.halt(profiles),
+            TaskChange::StartCluster => self.record.stop = None,
             TaskChange::Finish(results) => {
                 for (id, cause) in results {
                     self.end_task(*id, cause.clone().map_or(TaskResult::Succeeded, TaskResult::Failed));

@@ -50,4 +50,6 @@ mod rng;
 pub mod run;
 mod san;
 mod server;
+#[cfg(test)]
+mod shutdowns;
 mod world;

@@ -94,9 +94,21 @@ impl Container {
         Ok(())
     }
 
-    fn power_off(&mut self) -> Result<()> {
+    pub fn is_on(&mut self) -> Result<bool> {
+        self.nspawn.is_running()
+    }
+
+    pub fn power_off(&mut self) -> Result<()> {
+        self.begin_power_off();
+        self.wait_until_off()
+    }
+
+    pub fn begin_power_off(&self) {
         // The shutdown may kill the command that requests it.
         _ = self.run("systemctl --no-block poweroff");
+    }
+
+    pub fn wait_until_off(&mut self) -> Result<()> {
         self.nspawn.wait(PATIENCE).map(drop)
     }
 

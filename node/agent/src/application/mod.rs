@@ -23,6 +23,7 @@ mod check;
 mod command;
 mod contents;
 mod continuity;
+mod departure;
 mod dependencies;
 mod diagnosis;
 mod digests;
@@ -40,6 +41,7 @@ mod monitor;
 mod mount_point;
 mod mounts;
 mod network;
+mod notices;
 mod performer;
 mod permits;
 mod plan;
@@ -49,7 +51,7 @@ mod report;
 mod root_disk;
 mod service;
 mod setup;
-pub mod shutdown;
+mod shutdown;
 mod space;
 mod steering;
 mod steering_keeper;
@@ -72,10 +74,10 @@ use tokio::task::JoinSet;
 use twinrail_common::clock;
 use twinrail_common::config::{ApplicationConfig, ServerConfig};
 use twinrail_common::status::reason::problem;
-use twinrail_failover::application::State;
+use twinrail_failover::Moment;
 use twinrail_failover::spares::Defined;
 use twinrail_proto::domain::{AdapterId, MountSource, Name};
-use twinrail_proto::grpc::internal::v1::{ApplicationReport, DefinedApplication};
+use twinrail_proto::grpc::internal::v1::{ApplicationReport, DefinedApplication, DirectorMessage};
 use twinrail_proto::grpc::v1::{Problem, Reason};
 use twinrail_storage::commands::initiator::Timeouts;
 
@@ -88,6 +90,7 @@ use dependencies::Dependencies;
 pub use guard::PermitGuard;
 pub use local::{command_in, stop_all, unmanaged_units};
 pub use network::Network;
+use notices::Notices;
 use performer::{Performer, Situation, Wanted};
 use permits::Permits;
 pub use plan::Assigned;
@@ -101,7 +104,10 @@ pub type Plans = BTreeMap<Name, Assigned>;
 
 pub struct Applications {
     pub shared: Arc<Shared>,
-    pub dependencies: Dependencies,
+    dependencies: Dependencies,
+    notices: Notices,
+    /// When all applications had stopped for the shutdown.
+    departed_at: Option<Moment>,
     /// Of vHBAs with mounts, and of the others. `None`: not configured.
     mount_timeouts: Option<Timeouts>,
     other_timeouts: Option<Timeouts>,
@@ -135,7 +141,7 @@ pub struct Shared {
     pub logbooks: logbook::Logbooks,
     /// The driver of the watchdog. Empty if there is none.
     pub watchdog: Mutex<String>,
-    shutdown: watch::Sender<Shutdown>,
+    pub shutdown: Shutdown,
     /// The problems that are reported for the server, by their source.
     problems: Mutex<BTreeMap<String, Vec<Problem>>>,
     /// Notified when a report changes.
@@ -159,7 +165,7 @@ impl Applications {
             rails: Mutex::default(),
             users: Mutex::default(),
             awaited_disks: Mutex::default(),
-            shutdown: watch::Sender::default(),
+            shutdown: Shutdown::default(),
             problems: Mutex::default(),
             news: Notify::new(),
         });
@@ -183,29 +189,14 @@ impl Applications {
         Self {
             shared,
             dependencies: Dependencies::default(),
+            notices: Notices::default(),
+            departed_at: None,
             mount_timeouts: config.mount_timeout_s.map(|seconds| Timeouts::from_seconds(seconds, seconds)),
             other_timeouts: vhba::configured_timeouts(&config.vhba),
             plans: Plans::new(),
             supervised,
             _tasks: tasks,
         }
-    }
-
-    pub fn defined(&self) -> Vec<DefinedApplication> {
-        let surveyed = self.shared.surveyed.lock();
-        let write = |config: &ApplicationConfig| {
-            let Defined { defect, uid, digests, .. } = surveyed.get(&config.name).cloned().unwrap_or_default();
-            DefinedApplication {
-                name: config.name.to_string(),
-                exclusive: config.is_exclusive() || self.shared.is_diskless(),
-                boots: self.shared.is_diskless(),
-                defect: defect.unwrap_or_default(),
-                uid,
-                // The script of a diskless server is part of its boot image.
-                digests: if self.shared.is_diskless() { Default::default() } else { digests },
-            }
-        };
-        self.shared.catalog.current().iter().map(write).collect()
     }
 
     /// I/O waits without a limit unless one is configured, but an outage must not block a shutdown.
@@ -221,6 +212,12 @@ impl Applications {
         let Some(assigned) = self.plans.get(&vhba.profile) else { return MountedLuns::default() };
         let awaited = self.shared.awaited_disks.lock().get(&vhba.profile).cloned().unwrap_or_default();
         volumes::mounted_luns(assigned, &awaited, adapter, vhba.lun_rules.as_ref())
+    }
+
+    /// Takes the parts of an assignment that are not replicated.
+    pub fn on_observations(&mut self, message: &DirectorMessage) {
+        self.dependencies.on_assignment(&message.director, &message.profiles);
+        self.notices.on_assignment(message);
     }
 
     pub fn assign(&mut self, plans: Plans, rails: Vec<IpAddr>) {
@@ -244,7 +241,7 @@ impl Applications {
     }
 
     pub fn is_idle(&self) -> bool {
-        self.plans.is_empty() && self.supervised.is_empty() && !self.is_shutting_down()
+        self.plans.is_empty() && self.supervised.is_empty() && !self.is_shutting_down() && !self.notices.sees_shutdown
     }
 
     /// Whether a release of the profile must not be acknowledged yet, because its protected service may be running.
@@ -257,21 +254,11 @@ impl Applications {
 
     /// Passes the plans and the state of their devices on to the supervisors. Call it whenever either may have changed.
     pub fn follow(&mut self, status: &Status) {
-        if self.is_shutting_down() {
-            let running = self.plans.values_mut().filter(|assigned| assigned.plan.stopping_since == 0);
-            running.for_each(|assigned| assigned.plan.stopping_since = u64::MAX);
-        }
+        self.begin_departure(status);
         if status.assigned {
             self.supervise(status);
         }
-        let has_departed = || self.are_all(&[State::Stopped, State::Failed]);
-        // Without an assignment no disk can fail over, so `server leave` may as well do the work.
-        if *self.shared.shutdown.borrow() == Shutdown::Requested && (!status.assigned || has_departed()) {
-            let luns = status.adapters.iter().flat_map(|adapter| &adapter.luns).filter(|lun| !lun.device.is_empty());
-            let devices = luns.map(|lun| lun.device.clone().into()).collect();
-            let has_stopped_all = status.assigned && self.are_all(&[State::Stopped]);
-            self.shared.shutdown.send_replace(Shutdown::Departed { devices, has_stopped_all });
-        }
+        self.follow_departure(status);
     }
 
     fn supervise(&mut self, status: &Status) {
@@ -301,21 +288,6 @@ impl Applications {
         };
         let awaited = self.dependencies.awaited(&plan.after, status);
         Wanted::Here(Box::new(Situation { plan, devices, granted, outages, awaited }))
-    }
-
-    pub fn has_shut_down(&self) -> bool {
-        *self.shared.shutdown.borrow() == Shutdown::Complete
-    }
-
-    fn is_shutting_down(&self) -> bool {
-        *self.shared.shutdown.borrow() != Shutdown::NotRequested
-    }
-
-    fn are_all(&self, states: &[State]) -> bool {
-        self.supervised.keys().all(|profile| {
-            let state = self.plans.get(profile).map(|assigned| self.reported(profile, assigned).state());
-            state.is_some_and(|state| states.contains(&state))
-        })
     }
 
     /// A supervisor that is still busy with an older plan has done nothing of the newest one.
@@ -354,16 +326,30 @@ impl Shared {
         self.system.is_some()
     }
 
-    /// Why a profile with this service could not run here. `uid`: the owner of its data.
-    pub async fn check_arrival(&self, service: &Name, uid: Option<u32>) -> Result<(), Problem> {
+    pub fn defined(&self) -> Vec<DefinedApplication> {
+        let surveyed = self.surveyed.lock();
+        let write = |config: &ApplicationConfig| {
+            let Defined { defect, uid, digests, .. } = surveyed.get(&config.name).cloned().unwrap_or_default();
+            DefinedApplication {
+                name: config.name.to_string(),
+                exclusive: config.is_exclusive() || self.is_diskless(),
+                boots: self.is_diskless(),
+                defect: defect.unwrap_or_default(),
+                uid,
+                // The script of a diskless server is part of its boot image.
+                digests: if self.is_diskless() { Default::default() } else { digests },
+            }
+        };
+        self.catalog.current().iter().map(write).collect()
+    }
+
+    /// Reads the definitions, and examines one of them, ahead of the next survey.
+    pub async fn survey_now(&self, service: &str) {
         self.catalog.reload().await;
-        if let Some(obstacle) = survey::examine(&self.application(service)?).await.obstacle(uid) {
-            return Err(problem(
-                Reason::ApplicationUnusable,
-                format!("cannot run application '{service}': {obstacle}"),
-            ));
+        if let Some(application) = service.parse().ok().and_then(|name| self.catalog.get(&name)) {
+            let found = survey::examine(&application).await;
+            self.surveyed.lock().insert(application.name, found);
         }
-        self.users.lock().get(service).map_or(Ok(()), |user| Err(self.in_use(service, user)))
     }
 
     /// Whether the path is where the agent mounts file systems.

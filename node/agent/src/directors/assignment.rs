@@ -44,6 +44,7 @@ pub fn read(message: wire::DirectorMessage, vm_user: VmUser, records: &Path) -> 
         founded,
         timing,
         rail_key: _,
+        sees_shutdown: _,
         authorities: _,
         certificate: _,
         clock: _,
@@ -138,6 +139,9 @@ fn profile(
     let wire::AssignedProfile {
         own_network: _,
         memory_bytes: _,
+        is_protected: _,
+        is_moving: _,
+        is_doomed: _,
         max_restarts: _,
         maintenance: _,
         stopped: _,

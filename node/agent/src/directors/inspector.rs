@@ -1,9 +1,9 @@
-//! Answers to the directors' inspections: whether disks are in use, whether device names are free, and logs.
+//! Answers to the directors' inspections: whether disks are in use, what the server offers a profile, logs, and
+//! the steps of a reboot.
 //!
 //! The agent inspects disks itself, from the paths in the device daemon's report. That works with a daemon of any release,
 //! and with one that hangs.
 
-use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,19 +11,20 @@ use std::time::Duration;
 use futures::future::join_all;
 use tokio::sync::{Mutex, watch};
 use tokio::time::{sleep, timeout};
+use twinrail_common::process::reboot;
 use twinrail_datapath::port_state;
 use twinrail_proto::domain::UplinkState;
 use twinrail_proto::grpc::internal::v1::agent_message::Message;
 use twinrail_proto::grpc::internal::v1::inspection::Disks;
 use twinrail_proto::grpc::internal::v1::{
-    AgentMessage, DeviceReport, Finding, HeldAdapter, Inspection, InspectionResult, device_report,
+    AgentMessage, DeviceReport, Finding, FoundOffer, HeldAdapter, Inspection, InspectionResult, device_report,
 };
 use twinrail_proto::grpc::v1::Reason;
 
 use super::flushes::Flushes;
 use crate::application;
 use crate::vhba::usage::{Use, uses};
-use crate::vnic::problems::{has_ipv6, is_vnic};
+use crate::vnic::problems::{has_ipv6, own_devices};
 
 /// How long to wait for the device daemon to report a vHBA that has just been assigned.
 const REPORTED_WITHIN: Duration = Duration::from_secs(1);
@@ -57,30 +58,28 @@ impl Inspector {
 
     /// `has`: the adapters that are assigned to this server.
     pub async fn inspect(&self, inspection: Inspection, has: &[HeldAdapter]) -> InspectionResult {
-        let Inspection { number, disks, flush, force, device_names, service, uid, before_stop, taps, log, needs_ipv6 } =
-            inspection;
+        let Inspection { number, disks, flush, force, before_stop, taps, log, reboot, offer_for } = inspection;
         if let Some(query) = log {
             let log = Some(self.applications.logbooks.read(query).await);
             return InspectionResult { number, log, ..InspectionResult::default() };
         }
-        let mut findings = taken_names(device_names, has);
-        if needs_ipv6 && !has_ipv6() {
-            findings.push(finding(
-                0,
-                Reason::AddressFailed,
-                "the profile has an IPv6 address, but the kernel has no IPv6".to_owned(),
-            ));
+        if let Some(step) = reboot {
+            return InspectionResult {
+                number,
+                reboot: Some(reboot::perform(step).await),
+                ..InspectionResult::default()
+            };
+        }
+        if let Some(service) = offer_for {
+            self.applications.survey_now(&service).await;
+            let (applications, own_devices) = (self.applications.defined(), own_devices(has));
+            let offer = Some(FoundOffer { applications, own_devices, lacks_ipv6: !has_ipv6() });
+            return InspectionResult { number, offer, ..InspectionResult::default() };
         }
         let open = taps.into_iter().filter(|(_, tap)| port_state(tap) == Some(UplinkState::Up));
         let advice = "shut it down, move it with --live, or abort its migration";
-        findings.extend(
-            open.map(|(id, tap)| finding(id, Reason::VmRunning, format!("a virtual machine is using {tap}; {advice}"))),
-        );
-        if let Ok(service) = service.parse()
-            && let Err(problem) = self.applications.check_arrival(&service, uid).await
-        {
-            findings.push(finding(0, problem.reason(), problem.text));
-        }
+        let running = |(id, tap)| finding(id, Reason::VmRunning, format!("a virtual machine is using {tap}; {advice}"));
+        let mut findings: Vec<Finding> = open.map(running).collect();
         let (disks, unreported) = self.find(&disks).await;
         let unknown = "cannot check whether its disks are in use: the device daemon has not reported them";
         findings.extend(unreported.into_iter().map(|it| finding(it, Reason::DiskUseUnknown, unknown.to_owned())));
@@ -99,7 +98,7 @@ impl Inspector {
             findings.extend(join_all(flushes).await.into_iter().flatten());
         }
         let applications = device_report_of(&self.said.borrow()).map(|it| it.applications.clone()).unwrap_or_default();
-        InspectionResult { number, findings, applications, log: None }
+        InspectionResult { number, findings, applications, ..InspectionResult::default() }
     }
 
     /// The LUNs in question, and the vHBAs of which nothing is known.
@@ -156,14 +155,6 @@ impl Disk {
         let reason = if matches!(user, Use::Mounted(_)) { Reason::DiskMounted } else { Reason::DiskInUse };
         finding(self.adapter, reason, format!("LUN {} is {user}", self.lun))
     }
-}
-
-/// Clashes between two vNICs are refused by the replicated state, so only the server's own devices count.
-fn taken_names(names: BTreeMap<u32, String>, has: &[HeldAdapter]) -> Vec<Finding> {
-    let exists = |name: &String| port_state(name).is_some_and(|it| it != UplinkState::Missing);
-    let taken = names.into_iter().filter(|(_, name)| exists(name) && !is_vnic(has, name));
-    let text = |name| format!("the server has its own device named {name}; rename that device or the vNIC");
-    taken.map(|(adapter, name)| finding(adapter, Reason::DeviceNameTaken, text(name))).collect()
 }
 
 fn reported(said: &[AgentMessage], adapter: u32) -> Option<&device_report::Device> {

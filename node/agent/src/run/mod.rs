@@ -33,7 +33,7 @@ use twinrail_proto::domain::{AdapterId, DirectorId, Memory, Name, Rail, RailAddr
 use twinrail_proto::grpc::internal::v1::{AgentMessage, AttachRequest, DirectorMessage};
 use twinrail_proto::grpc::v1::Problem;
 
-use super::application::{Applications, shutdown};
+use super::application::Applications;
 use super::device_daemon::{DeviceDaemon, Launch};
 use super::error::AgentError;
 use super::vhba::{Assigned, Common};
@@ -159,7 +159,7 @@ async fn run_until_told(
     let mut grade_paths = clock::every(quality::TICK);
     let mut rail_monitor = RailMonitor::new(config.rails.addresses(), &[TcpPort::Control, TcpPort::Disks]);
     let applications = runner.applications.shared.clone();
-    let mut stopped = Box::pin(shutdown::wait(applications.clone()));
+    let mut stopped = Box::pin(applications.shutdown.wait(&applications.news));
     let mut watchdog = systemd::Watchdog::from_environment();
     systemd::ready();
     loop {
@@ -275,7 +275,7 @@ impl Runner {
             rail_a: rails.a.to_string(),
             rail_b: rails.b.to_string(),
             inspects: true,
-            applications: applications.defined(),
+            applications: applications.shared.defined(),
             version: version().to_owned(),
             ..AttachRequest::default()
         };
@@ -341,7 +341,7 @@ impl Runner {
     fn hear(&mut self, message: DirectorMessage, vm_user: VmUser) {
         let (has, new_key) = (assignment::held(&message), self.keys.hear(&message));
         let has_quorum_lease = !message.lacks_quorum_lease;
-        self.applications.dependencies.on_assignment(&message.director, &message.profiles);
+        self.applications.on_observations(&message);
         let booting = self.applications.shared.system.clone().map(|system| (system, message.profiles.clone()));
         let mut heard = match assignment::read(message, vm_user, &self.applications.shared.records) {
             Ok(heard) => heard,

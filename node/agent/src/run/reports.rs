@@ -78,7 +78,7 @@ impl Runner {
             qos: Some(self.qos_report()),
             problems,
             applications: self.applications.reports(),
-            defined: self.applications.defined(),
+            defined: self.applications.shared.defined(),
             watchdog: self.applications.shared.watchdog.lock().clone(),
             own_devices: self.own_devices.clone(),
             lacks_ipv6: !crate::vnic::problems::has_ipv6(),
@@ -86,6 +86,7 @@ impl Runner {
             ca_progress: self.keys.ca_progress().filter(|_| self.daemon.has_followed_orders()),
             rail_mbps: self.rail_speeds.slower(),
             has_shut_down: self.applications.has_shut_down(),
+            activity: self.applications.activity().into(),
         }
     }
 

@@ -30,7 +30,7 @@ pub fn has_ipv6() -> bool {
     std::path::Path::new("/proc/sys/net/ipv6").exists()
 }
 
-pub fn is_vnic(has: &[HeldAdapter], device: &str) -> bool {
+fn is_vnic(has: &[HeldAdapter], device: &str) -> bool {
     has.iter().any(|adapter| !adapter.mac.is_empty() && !adapter.own_network && adapter.name == device)
 }
 

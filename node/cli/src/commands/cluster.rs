@@ -11,7 +11,7 @@ use twinrail_proto::grpc::convert::write_grace;
 use twinrail_proto::grpc::v1;
 
 use super::drain::{homes, moved};
-use super::{grace, path_quality, problem, rotate_ca, server, spares, upgrade, what_if};
+use super::{grace, path_quality, power, problem, rotate_ca, server, spares, upgrade, what_if};
 use crate::failure::Failure;
 use crate::output::{Readable, table};
 use crate::session::{Session, act, list_all, send};
@@ -64,6 +64,20 @@ pub enum ClusterCommand {
     /// The directors continue if the command is interrupted; repeat it to follow the upgrade again. If they run 0.3, or
     /// the last upgrade is not finalised, the command performs the steps itself and must keep running.
     Upgrade(upgrade::Upgrade),
+    /// Patch and reboot the machines, one at a time.
+    ///
+    /// Each machine is evacuated and drained, runs its own hook /etc/twinrail/before-reboot if it has one, reboots, and
+    /// is checked and resumed. Without a selection, all machines are rebooted. The reboot stops at the first failure, or
+    /// if a step takes longer than --timeout (default: 20m). It is refused if a profile has nowhere to go; with --force,
+    /// that profile is down until its server is back. The directors continue if the command is interrupted.
+    Reboot(power::Reboot),
+    /// Stop all applications and unmount their disks, so that the power can be switched off.
+    ///
+    /// Profiles stop in the reverse of their start order, and stay deployed. Takeovers and problems are suspended until
+    /// `twinrail cluster start`, also after a reboot. Without --timeout, the command waits until all data is written.
+    Stop,
+    /// Start the applications after `twinrail cluster stop`, and wait until all of them work.
+    Start,
     /// Complete an upgrade: enable the new release's features, and give up the rollback.
     Finalize,
     /// Replace the cluster's CA, without interrupting traffic.
@@ -226,6 +240,9 @@ impl ClusterCommand {
             }
             Self::WhatIf(question) => question.run(session).await?,
             Self::Upgrade(upgrade) => upgrade.run(session).await?,
+            Self::Reboot(reboot) => reboot.run(session).await?,
+            Self::Stop => power::stop(session).await?,
+            Self::Start => power::start(session).await?,
             Self::RotateCa(rotation) => rotation.run(session).await?,
             Self::Finalize => act!(session, cluster.finalize_upgrade(FinalizeUpgradeRequest {}), "finalised"),
             Self::Audit { limit, resource } => {

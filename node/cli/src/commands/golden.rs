@@ -271,6 +271,7 @@ fn a_cluster() {
     let cluster = v1::Cluster {
         problem_list: None,
         ca_rotation: None,
+        stopped: false,
         upgrade_unfinalized: false,
         quorum_grace: Some(prost_types::Duration { seconds: 7 * 86_400, nanos: 0 }),
         grace_status: Some(v1::GraceStatus {

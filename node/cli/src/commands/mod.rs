@@ -22,6 +22,7 @@ mod live_move;
 mod network;
 mod path_quality;
 mod pool;
+mod power;
 mod problem;
 mod profile;
 mod profile_edit;

@@ -24,6 +24,7 @@ pub fn summary(record: &v1::ProfileMove) -> String {
     match (record.server_lost, record.to.is_empty()) {
         (true, true) => format!("server {from} lost: {state}"),
         (true, false) => format!("server {from} lost, move to {to}: {state}"),
+        (false, false) if is_handover(record) => format!("server {from} shut down, move to {to}: {state}"),
         (false, true) if record.failure.is_some() => format!("application failed on {from}: {state}"),
         (false, false) if record.failure.is_some() => {
             format!("application failed on {from}, automatic move to {to}: {state}")
@@ -32,6 +33,10 @@ pub fn summary(record: &v1::ProfileMove) -> String {
         (false, false) if record.live => format!("live move from {from} to {to}: {state}"),
         (false, false) => format!("move from {from} to {to}: {state}"),
     }
+}
+
+pub fn is_handover(record: &v1::ProfileMove) -> bool {
+    record.failure.as_ref().is_some_and(|cause| cause.reason() == v1::Reason::ShuttingDown)
 }
 
 /// The time of each step and their total, if any step is complete.

@@ -67,6 +67,12 @@ pub async fn get(session: &Session, name: &str, stale_ok: bool) -> Result<v1::Ta
     Ok(session.tasks().get_task(session.ask(request)).await?.into_inner())
 }
 
+/// The unfinished task of a kind that concerns the whole cluster.
+pub async fn running(session: &Session, kind: TaskKind) -> Result<Option<v1::Task>, Failure> {
+    let tasks = list_all!(session, tasks.list_tasks(ListTasksRequest { open_only: true }), tasks);
+    Ok(tasks.into_iter().find(|task| task.kind() == kind && task.end_time.is_none()))
+}
+
 async fn wait(session: &Session, name: &str) -> Result<(), Failure> {
     // A wrong endpoint fails here, and is not mistaken for a restarting director.
     get(session, name, false).await?;
@@ -195,6 +201,9 @@ fn start_command(task: &v1::Task) -> Option<String> {
         TaskKind::Refill => format!("server refill {subject}"),
         TaskKind::Drain => format!("director drain {subject}"),
         TaskKind::Upgrade => "cluster upgrade".to_owned(),
+        TaskKind::Reboot => "cluster reboot --continue".to_owned(),
+        TaskKind::ClusterStop => "cluster stop".to_owned(),
+        TaskKind::ClusterStart => "cluster start".to_owned(),
     })
 }
 
@@ -203,6 +212,9 @@ fn cancel_command(task: &v1::Task) -> Option<String> {
         TaskKind::Undeployment | TaskKind::Move => Some(format!("profile cancel {}", short(&task.subject))),
         TaskKind::Drain => Some(format!("director resume {}", short(&task.subject))),
         TaskKind::Upgrade => Some("cluster upgrade --cancel".to_owned()),
+        TaskKind::Reboot => Some("cluster reboot --cancel".to_owned()),
+        TaskKind::ClusterStop => Some("cluster start".to_owned()),
+        TaskKind::ClusterStart => None,
         TaskKind::Unspecified | TaskKind::Deployment | TaskKind::Evacuation | TaskKind::Refill => None,
     }
 }

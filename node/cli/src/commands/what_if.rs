@@ -28,17 +28,8 @@ pub struct WhatIf {
 
 impl WhatIf {
     pub async fn run(self, session: &Session) -> Result<(), Failure> {
-        let mut request = v1::WhatIfRequest {
-            servers: self.server.iter().map(|name| full(ResourceKind::Server, name.trim())).collect(),
-            directors: self.director.iter().map(|name| full(ResourceKind::Director, name.trim())).collect(),
-            stale_ok: session.stale_ok(),
-            ..Default::default()
-        };
-        for (key, value) in self.label {
-            if request.labels.insert(key.clone(), value.clone()).is_some_and(|earlier| earlier != value) {
-                return Err(Failure::Usage(format!("--label {key} has two values, and no machine can have both")));
-            }
-        }
+        let request =
+            v1::WhatIfRequest { stale_ok: session.stale_ok(), ..select(self.server, self.director, self.label)? };
         let response = session.cluster().what_if(session.ask(request)).await?.into_inner();
         match session.format() {
             Format::Json => print_json(&to_json(&response)),
@@ -46,6 +37,25 @@ impl WhatIf {
         }
         Ok(())
     }
+}
+
+/// The machines that `--server`, `--director` and `--label` select.
+pub(super) fn select(
+    servers: Vec<String>,
+    directors: Vec<String>,
+    labels: Vec<(String, String)>,
+) -> Result<v1::WhatIfRequest, Failure> {
+    let mut request = v1::WhatIfRequest {
+        servers: servers.into_iter().map(|name| full(ResourceKind::Server, name.trim())).collect(),
+        directors: directors.into_iter().map(|name| full(ResourceKind::Director, name.trim())).collect(),
+        ..Default::default()
+    };
+    for (key, value) in labels {
+        if request.labels.insert(key.clone(), value.clone()).is_some_and(|earlier| earlier != value) {
+            return Err(Failure::Usage(format!("--label {key} has two values, and no machine can have both")));
+        }
+    }
+    Ok(request)
 }
 
 fn describe(response: &v1::WhatIfResponse) -> String {

@@ -1,5 +1,6 @@
 //! The running process: its version, its signals and its service manager.
 
+pub mod reboot;
 pub mod signals;
 pub mod systemd;
 

@@ -3,9 +3,10 @@
 use twinrail_failover::placement::Reach;
 use twinrail_failover::spares::Offer;
 use twinrail_proto::domain::{
-    Application, HomeMove, Lan, MacSource, OnServerLoss, RailAddresses, Server, VnicSettings,
+    Application, HomeMove, Lan, MacSource, OnServerLoss, RailAddresses, SanPort, SanSpec, Server, VnicSettings, Wwn,
+    WwnSource,
 };
-use twinrail_raft_store::state::{Command, Operation, ProfileSpec, VnicSpec};
+use twinrail_raft_store::state::{Command, Operation, ProfileSpec, VhbaSpec, VnicSpec};
 
 use super::*;
 use crate::Outline;
@@ -13,8 +14,8 @@ use crate::tests::{apply, founded, name};
 
 const DIRECTORS: [&str; 3] = ["d1", "d2", "d3"];
 
-/// `compact`: each director runs beside a server. `grace`, `stay` and `after`: settings of `a`. `uplink`: only d1 has one.
-fn cluster(options: &str) -> State {
+/// `compact`: each director runs beside a server. `disk`, `grace`, `stay` and `after`: settings of `a`. `uplink`: only d1 has one.
+pub(crate) fn cluster(options: &str) -> State {
     let mut state = founded(3);
     for host in 1..=4 {
         let called = name(&format!("s{host}"));
@@ -35,12 +36,15 @@ fn cluster(options: &str) -> State {
     let uplinks = gateways.iter().map(|director| (name(director), "lan0".to_owned())).collect();
     let (limits, description) = Default::default();
     apply(&mut state, Operation::CreateLan(Lan { name: name("prod"), uplinks, port_mbps: None, limits, description }));
+    let port: SanPort = "iscsi://192.0.2.7/iqn.2026-11.net.example:array".parse().unwrap();
+    let uplinks = DIRECTORS.map(|director| (name(director), port.clone())).into();
+    apply(&mut state, Operation::CreateSan(SanSpec::plain(name("fast"), uplinks)));
     deploy(&mut state, "b", 2, if options.contains("after") { "stay" } else { "" });
     deploy(&mut state, "a", 1, options);
     state
 }
 
-fn deploy(state: &mut State, profile: &str, number: u8, options: &str) {
+pub(crate) fn deploy(state: &mut State, profile: &str, number: u8, options: &str) {
     let on_server_loss = if options.contains("stay") { OnServerLoss::Stay } else { OnServerLoss::Spare };
     let mut application = Application { on_server_loss, ..Application::default() };
     application.settings.quorum_grace = options.contains("grace").then(|| "7d".parse().unwrap());
@@ -49,7 +53,11 @@ fn deploy(state: &mut State, profile: &str, number: u8, options: &str) {
     let mac = MacSource::Fixed(format!("02:00:00:00:01:0{number}").parse().unwrap());
     let profile = name(profile);
     let vnics = [(profile.clone(), VnicSpec::new(VnicSettings::on(name("prod")), mac))].into();
-    let spec = ProfileSpec { vnics, application, ..ProfileSpec::default() };
+    let [wwpn, wwnn] = [1, 2].map(|offset| Wwn::new((5 << 60) + offset).unwrap());
+    let vhba =
+        VhbaSpec { san: name("fast"), qos: None, wwn: WwnSource::Fixed { wwpn, wwnn }, luns: Default::default() };
+    let vhbas = options.contains("disk").then(|| (name("hba0"), vhba)).into_iter().collect();
+    let spec = ProfileSpec { vnics, vhbas, application, ..ProfileSpec::default() };
     apply(state, Operation::CreateProfile { name: profile.clone(), spec });
     let successors: Vec<Name> = state.lans()[&name("prod")].value.uplinks.keys().skip(1).cloned().collect();
     let home = |adapter: Adapter<'_>| HomeMove {
@@ -63,29 +71,32 @@ fn deploy(state: &mut State, profile: &str, number: u8, options: &str) {
     apply(state, Operation::BindProfile { profile, server: name(&format!("s{number}")), homes, if_match: None });
 }
 
-fn agents(state: &State) -> Agents {
+pub(crate) fn agents(state: &State) -> Agents {
     let offer = Offer { applications: [(name("web"), Default::default())].into(), ..Offer::default() };
     state.servers().keys().map(|server| (server.clone(), offer.clone())).collect()
 }
 
-fn quorum() -> Quorum {
+pub(crate) fn quorum() -> Quorum {
     Quorum { voters: 3, running: DIRECTORS.map(name).into() }
 }
 
-/// `s1!` is a server that is already silent.
-fn predict(state: &State, machines: &str) -> String {
-    let world = World {
+pub(crate) fn world() -> World {
+    World {
         health: DIRECTORS.map(|director| (name(director), Health::Alive)).into(),
         reach: Reach::default(),
         troubles: BTreeMap::new(),
         vlan_faults: Vec::new(),
         impairments: [].into(),
-    };
+    }
+}
+
+/// `s1!` is a server that is already silent.
+fn predict(state: &State, machines: &str) -> String {
     let mut agents = agents(state);
     agents.retain(|server, _| !machines.contains(&format!("{server}!")));
     let lost = machines.split(' ').filter(|machine| !machine.ends_with('!'));
     let (servers, directors) = lost.map(name).partition(|machine| machine.as_str().starts_with('s'));
-    let forecast = what_if(state, world, &quorum(), agents, Machines { servers, directors });
+    let forecast = what_if(state, world(), &quorum(), agents, Machines { servers, directors });
     let line = |ProfileForecast { profile, fate, problem, .. }: &ProfileForecast<'_>| {
         let fate = match fate {
             Fate::Continues => "continues".to_owned(),

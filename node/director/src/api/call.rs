@@ -9,7 +9,7 @@ use tonic::{Request, Response, Status};
 use twinrail_proto::domain::{Name, Role};
 use twinrail_proto::grpc::convert::clip;
 use twinrail_proto::grpc::v1;
-use twinrail_raft_store::state::{Applied, Change, Effect, RequestId, State};
+use twinrail_raft_store::state::{Applied, Change, Effect, Operation, RequestId, ServiceAction, State};
 use twinrail_status::tasks::{task_at, task_name};
 
 use super::gate::Admitted;
@@ -20,7 +20,7 @@ use crate::control::inspection::guard::call_checked;
 use crate::control::inspection::{Checked, GuardError};
 use crate::machine::access::caller::Caller;
 use crate::machine::access::permission::Permission;
-use crate::raft::calls::{Intent, LeaderRequest, new_request_id};
+use crate::raft::calls::{CallError, Intent, LeaderRequest, new_request_id};
 
 /// The default deadline of a call, which is longer than an election.
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(10);
@@ -103,6 +103,13 @@ impl Api {
     pub(crate) async fn change(&self, head: &ChangeHead, intent: Intent) -> Result<Checked, Status> {
         let ChangeHead { head: Head { actor, permit, deadline }, request_id, validate_only, force, asked } =
             head.clone();
+        if matches!(&intent, Intent::Apply(operation) if starts_application(operation))
+            && self.cluster.local_state().cluster_stop().is_some()
+        {
+            let problem =
+                "the cluster is stopped, so nothing would start; run `twinrail cluster start` first".to_owned();
+            return Err(status::of_call(CallError::InvalidTarget(problem)));
+        }
         let request_id = if request_id.is_empty() { new_request_id() } else { RequestId(request_id) };
         let goal = match &intent {
             Intent::Apply(operation) if !validate_only => operation.goal(),
@@ -179,6 +186,11 @@ impl ChangeHead {
             task: task.map(task_name).unwrap_or_default(),
         }
     }
+}
+
+fn starts_application(operation: &Operation) -> bool {
+    matches!(operation, Operation::ControlService { action: ServiceAction::Start | ServiceAction::Restart, .. })
+        || operation.goal().is_some_and(|goal| goal.target().is_some())
 }
 
 fn effect(effect: Effect) -> v1::Effect {

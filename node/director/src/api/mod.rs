@@ -53,7 +53,7 @@ mod page;
 mod permissions;
 mod pool;
 mod resource;
-pub mod rolling_upgrade;
+pub mod roll;
 mod service;
 mod spares;
 mod status;

@@ -56,6 +56,7 @@ pub fn write_cluster(
         quorum_grace: Some(write_grace(state.quorum_grace())),
         grace_status: None,
         ca_rotation: write_ca_rotation(state),
+        stopped: state.cluster_stop().is_some(),
         problem_list: None,
         upgrade_unfinalized: state.cluster().is_some() && state.level() < Vocabulary::NEWEST,
         adapters_without_guarantee: state.suspended_guarantees().len() as u32,

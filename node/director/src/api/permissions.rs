@@ -35,6 +35,7 @@ const TABLE: &[(&str, &str, Need)] = &[
     ("twinrail.v1.AccessListService", "CreateAccessList UpdateAccessList RenameAccessList DeleteAccessList", NETWORK),
     ("twinrail.v1.ClusterService", "GetCluster ListPaths ListAuditEntries WhatIf", READ),
     ("twinrail.v1.ClusterService", "UpdateCluster Rebalance UpgradeCluster CancelUpgrade FinalizeUpgrade", CLUSTER),
+    ("twinrail.v1.ClusterService", "RebootCluster StopCluster StartCluster", CLUSTER),
     ("twinrail.v1.ClusterService", "RotateCa", Need::Proved(&[ClusterAdmin])),
     ("twinrail.v1.DirectorService", "ListDirectors GetDirector ListDirectorPorts", READ),
     ("twinrail.v1.DirectorService", "CreateDirector UpdateDirector RenameDirector DeleteDirector", CLUSTER),

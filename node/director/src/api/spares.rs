@@ -68,7 +68,7 @@ impl Api {
     }
 }
 
-fn select(state: &State, request: &v1::WhatIfRequest) -> Result<Machines, Status> {
+pub(super) fn select(state: &State, request: &v1::WhatIfRequest) -> Result<Machines, Status> {
     let mut lost = checked(|problems| {
         let mut read = |kind, field, names: &[String]| {
             names.iter().map(|name| parse_reference(kind, name, &Path::Root(field), problems)).collect::<Option<_>>()

@@ -39,7 +39,7 @@ use twinrail_raft_store::store::{StateView, Store, disk_used};
 use twinrail_security::Kind;
 
 use crate::api::health;
-use crate::api::rolling_upgrade::follow_upgrade;
+use crate::api::roll::follow_roll;
 use crate::cluster::bootstrap::bootstrap;
 use crate::cluster::bootstrap::founders::found_with_all;
 use crate::cluster::calls::bandwidth::record_link_speeds;
@@ -63,6 +63,8 @@ use crate::machine::members::Members;
 use crate::machine::restart;
 use crate::machine::vhba::Vhbas;
 use crate::monitoring::metrics::DirectorMetrics;
+use crate::monitoring::monitor::cluster_stop::follow_cluster_stop;
+use crate::monitoring::monitor::handovers::follow_shutdowns;
 use crate::monitoring::monitor::problems::watch_problems;
 use crate::monitoring::monitor::service::MonitorEndpoint;
 use crate::monitoring::monitor::tasks::follow_tasks;
@@ -174,6 +176,7 @@ impl Director {
             coverage: Default::default(),
             rates: Default::default(),
             monitor: Default::default(),
+            shutdowns: Default::default(),
         });
         let consensus = Arc::new(Consensus {
             own: own.name.clone(),
@@ -246,7 +249,9 @@ impl Director {
         self.spawn_bulk("problems", watch_problems(core.clone()));
         self.spawn_bulk("dependencies", follow_dependencies(core.reports.clone(), core.state.clone()));
         self.spawn_bulk("tasks", follow_tasks(core.clone()));
-        self.spawn("upgrade", follow_upgrade(core.clone()));
+        self.spawn("upgrade", follow_roll(core.clone()));
+        self.spawn_bulk("cluster stop", follow_cluster_stop(core.clone()));
+        self.spawn_bulk("shutdowns", follow_shutdowns(core.clone()));
         self.spawn_bulk("CA rotation", follow_rotation(core.clone()));
         self.spawn("membership", membership::follow_directors(core.consensus.clone()));
         self.spawn("election", async move {

@@ -9,3 +9,4 @@
 pub mod assembly;
 pub mod bulk;
 pub mod run;
+mod stay;

@@ -20,6 +20,7 @@ use twinrail_storage::commands::rdma::DataPorts;
 
 use super::assembly::{Director, Environment};
 use super::bulk::Bulk;
+use super::stay::stay_while_needed;
 use crate::cluster::bootstrap::BootstrapError;
 use crate::cluster::error::DirectorError;
 use crate::cluster::recovery::rejoin::{open_store, with_newest_state};
@@ -147,9 +148,13 @@ async fn run_until_told(mut config: DirectorConfig) -> Result<(), DirectorError>
     }
     director.serve_public(public_callers);
     systemd::ready();
+    let cluster = director.cluster();
     director
-        .run(Box::pin(async {
+        .run(Box::pin(async move {
             let signal = signals::stop_requested().await;
+            if let Some(shutdown) = systemd::Jobs::list().await.shutdown() {
+                stay_while_needed(&cluster, shutdown).await;
+            }
             tracing::info!(signal, "stopping");
         }))
         .await

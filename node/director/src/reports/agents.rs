@@ -20,8 +20,8 @@ use twinrail_proto::grpc::convert::read_path_grades;
 use twinrail_proto::grpc::internal::v1::device_report::Device;
 use twinrail_proto::grpc::internal::v1::inspect_server_response::Contact;
 use twinrail_proto::grpc::internal::v1::{
-    ApplicationReport, CaProgress, DefinedApplication, DeviceReport, DirectorMessage, Inspection, InspectionResult,
-    Lun, PathReport, PreparedReport, QosReport,
+    Activity, ApplicationReport, CaProgress, DefinedApplication, DeviceReport, DirectorMessage, Inspection,
+    InspectionResult, Lun, PathReport, PreparedReport, QosReport,
 };
 use twinrail_proto::grpc::v1::{Carrier, PathQuality, Problem, Reason};
 use twinrail_security::Seconds;
@@ -63,6 +63,7 @@ struct Attached {
     watchdog: String,
     rail_mbps: Option<u32>,
     offer: Offer,
+    activity: Activity,
     applications: Vec<ApplicationReport>,
     prepared: Vec<PreparedReport>,
     outgoing: Option<Outgoing>,
@@ -103,6 +104,25 @@ impl AgentHub {
 
     pub fn shut_down_at(&self, server: &Name) -> Option<Moment> {
         self.shutdowns.lock().get(server).copied()
+    }
+
+    /// `None`: its agent is not attached.
+    pub fn activity(&self, server: &Name) -> Option<Activity> {
+        self.agents.lock().get(server).map(|agent| agent.activity)
+    }
+
+    pub fn shutting_down(&self) -> BTreeSet<Name> {
+        let agents = self.agents.lock();
+        agents
+            .iter()
+            .filter(|(_, agent)| agent.activity == Activity::ShuttingDown)
+            .map(|(name, _)| name.clone())
+            .collect()
+    }
+
+    /// Whether the server has begun or completed a shutdown.
+    pub fn is_leaving(&self, server: &Name) -> bool {
+        self.activity(server) == Some(Activity::ShuttingDown) || self.shut_down_at(server).is_some()
     }
 
     /// Whether the server's agent is attached without a certificate.
@@ -248,7 +268,11 @@ impl AgentHub {
     }
 
     pub(crate) fn on_inspected(&self, server: &Name, session: u64, result: InspectionResult) {
-        self.update(server, session, |agent| _ = agent.awaited.remove(&result.number).map(|it| it.send(result)));
+        self.update(server, session, |agent| {
+            if let Some(waiter) = agent.awaited.remove(&result.number) {
+                _ = waiter.send(result);
+            }
+        });
     }
 
     /// The vHBAs whose commands wait on their servers, for a director or for a LUN.
@@ -321,6 +345,7 @@ impl AgentHub {
                 self.shutdowns.lock().insert(server.clone(), clock::now());
             }
             (agent.devices, agent.vhbas, agent.carriers) = Default::default();
+            agent.activity = report.activity();
             agent.applications = report.applications;
             // An agent that reports its memory always lists its applications, even after the last one was removed.
             if !report.defined.is_empty() || report.memory_bytes.is_some() {
@@ -356,7 +381,7 @@ impl AgentHub {
     }
 }
 
-fn read_defined(defined: &[DefinedApplication]) -> BTreeMap<Name, Defined> {
+pub fn read_defined(defined: &[DefinedApplication]) -> BTreeMap<Name, Defined> {
     let read = |DefinedApplication { name, exclusive, defect, uid, boots, digests }: &DefinedApplication| {
         let digests = digests.iter().filter(|(file, _)| file.len() <= MAX_DIGEST_NAME).take(MAX_DIGESTS);
         let digests = digests.map(|(file, digest)| (file.replace(char::is_control, "?"), *digest)).collect();

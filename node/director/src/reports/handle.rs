@@ -15,6 +15,7 @@ use super::directors::{DirectorReport, DirectorReports};
 use super::problems::Monitor;
 use super::rates::Rates;
 use super::remembering::Remembering;
+use super::shutdowns::Shutdowns;
 use crate::machine::control::SharedControl;
 use crate::machine::members::Members;
 
@@ -36,6 +37,7 @@ pub struct Reports {
     pub coverage: CoverageCache,
     pub rates: Rates,
     pub monitor: Monitor,
+    pub shutdowns: Shutdowns,
 }
 
 impl Reports {

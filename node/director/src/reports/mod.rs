@@ -25,3 +25,4 @@ pub mod rates;
 pub mod remembering;
 pub mod servers;
 pub mod shared_disks;
+pub mod shutdowns;

@@ -131,7 +131,7 @@ impl Reports {
 
     /// The servers that can take a profile now, with their applications.
     pub(crate) fn running_agents(&self, state: &State) -> Agents {
-        let running = state.servers().keys().filter(|it| self.hears(it));
+        let running = state.servers().keys().filter(|it| self.hears(it) && !self.agents.is_leaving(it));
         running.filter_map(|it| Some((it.clone(), self.agents.offer(it)?))).collect()
     }
 

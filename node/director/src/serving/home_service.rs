@@ -3,12 +3,13 @@
 use std::time::Duration;
 
 use tonic::{Request, Response, Status};
+use twinrail_common::process::reboot;
 use twinrail_datapath::monotonic_ns;
 use twinrail_proto::domain::AdapterId;
 use twinrail_proto::grpc::internal::v1::home_service_server::HomeService;
 use twinrail_proto::grpc::internal::v1::{
-    DuplicateLoginRequest, ReadTrafficRequest, RescanRequest, RescanResponse, VhbaSession, VhbaSessionsRequest,
-    VhbaSessionsResponse,
+    DuplicateLoginRequest, ReadTrafficRequest, RebootStatus, RebootStep, RescanRequest, RescanResponse, VhbaSession,
+    VhbaSessionsRequest, VhbaSessionsResponse,
 };
 use twinrail_proto::grpc::v1::{RestartDirectorRequest, RestartDirectorResponse, TestDuplicateLoginResponse, Traffic};
 
@@ -40,6 +41,10 @@ impl HomeService for HomeEndpoint {
         request: Request<RestartDirectorRequest>,
     ) -> Result<Response<RestartDirectorResponse>, Status> {
         self.core.restart_own(request.into_inner()).await.map(Response::new)
+    }
+
+    async fn reboot(&self, request: Request<RebootStep>) -> Result<Response<RebootStatus>, Status> {
+        Ok(Response::new(reboot::perform(request.into_inner()).await))
     }
 
     async fn rescan(&self, request: Request<RescanRequest>) -> Result<Response<RescanResponse>, Status> {

@@ -1,6 +1,7 @@
 //! The observations of a healthy cluster, for the tests to damage.
 
 mod causes;
+mod cluster_stop;
 mod fixture;
 mod list;
 mod planned;

@@ -8,6 +8,7 @@ import type { ActionProps } from "./Action";
 import type { Change } from "./change";
 import { KINDS, kindOf } from "./kinds";
 import { cancelRelease, drain, evacuate, place, refill, resume, undeploy } from "./operations";
+import { continueReboot, startCluster, stopCluster } from "./power";
 
 export function acknowledge({ name, text, acknowledgedBy }: ClusterProblem): Change {
   const withdraw = acknowledgedBy !== "";
@@ -53,6 +54,10 @@ function repeat({ kind, subject, target }: Task): Change | undefined {
       return refill(subject);
     case TaskKind.DRAIN:
       return drain(subject);
+    case TaskKind.REBOOT:
+      return continueReboot();
+    case TaskKind.CLUSTER_STOP:
+      return stopCluster();
     case TaskKind.UPGRADE:
       return {
         title: "Upgrade the directors",
@@ -70,11 +75,13 @@ function repeat({ kind, subject, target }: Task): Change | undefined {
 
 function cancel({ kind, subject }: Task): Change {
   if (kind === TaskKind.DRAIN) return resume(subject);
-  if (kind !== TaskKind.UPGRADE) return cancelRelease(subject);
+  if (kind === TaskKind.CLUSTER_STOP) return startCluster();
+  if (kind !== TaskKind.UPGRADE && kind !== TaskKind.REBOOT) return cancelRelease(subject);
+  const noun = kind === TaskKind.REBOOT ? "reboot" : "upgrade";
   return {
-    title: "Cancel the upgrade",
-    verb: "End upgrade",
-    intro: "The director that is being upgraded may stay drained until you resume it.",
+    title: `Cancel the ${noun}`,
+    verb: `End ${noun}`,
+    intro: "The current machine's director may stay drained until you resume it.",
     method: ClusterService.method.cancelUpgrade,
     request: {},
     hidesPlan: true,

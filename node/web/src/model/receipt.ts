@@ -1,5 +1,6 @@
 // The record of a failover, in words and as consecutive steps.
 
+import { Reason } from "@v1/reason";
 import { type Timestamp, timestampMs } from "@bufbuild/protobuf/wkt";
 import { MoveState } from "@v1/application";
 import type { Failover } from "@v1/failover";
@@ -22,6 +23,7 @@ export function causeOf({ cause }: Failover): string {
     case "drain":
       return `Director ${short(cause.value)} was drained`;
     case "profileMove":
+      if (cause.value.failure?.reason === Reason.SHUTTING_DOWN) return `Server ${short(cause.value.from)} shut down`;
       if (cause.value.failure) return `An application failed on ${short(cause.value.from)}`;
       return cause.value.serverLost ? `Server ${short(cause.value.from)} was lost` : "Planned move of a profile";
     case "rebalance":

@@ -9,6 +9,8 @@ import { MAX_PAGE_SIZE } from "../api/resources";
 import { Action } from "../changes/Action";
 import { followed, NOTICE_MS } from "../changes/change";
 import { actionsOf } from "../changes/followups";
+import { KINDS } from "../changes/kinds";
+import { powerActions } from "../changes/power";
 import { capital, short, time, words } from "../model/format";
 import type { Condition, Tone } from "../model/health";
 import { openTasks } from "../model/store";
@@ -133,7 +135,11 @@ function Finished(): JSX.Element {
 export function TasksPage(): JSX.Element {
   return (
     <>
-      <PageHead title="Tasks" about="The deployments, moves, evacuations, refills, drains and upgrades of all users." />
+      <PageHead title="Tasks" about="The deployments, moves, evacuations, drains, upgrades and reboots of all users.">
+        {Object.entries(powerActions()).map(([label, change]) => (
+          <Action key={label} kind={KINDS.directors} label={label} change={change} />
+        ))}
+      </PageHead>
       {openTasks.value.length === 0 && <Callout tone="idle" text="No task is running or needs attention." />}
       <TaskCards tasks={openTasks.value} step={20} />
       <Finished />

@@ -5,6 +5,7 @@
 //!                   └──▶ Finish              └──▶ Return ──▶ Release ──▶ (CompleteRelease) ──▶ Finish
 //!   lost server:  Replace ──▶ (CompleteRelease) ──▶ Finish,  or Stay
 //!   failure:      Relocate or Revert ──▶ Release ──▶ (CompleteRelease) ──▶ Finish
+//!   shutdown:     HandOver, and then the same
 //!   live:         Prepare ──▶ Switch ──▶ (CompleteRelease)
 //! ```
 //!
@@ -72,6 +73,11 @@ pub(super) fn advance(
         (MoveStep::Revert { to, failure, force }, None, BindingPhase::Active) => {
             repair::note_return(draft, profile, &binding.server, to)?;
             leave_after_failure(draft, profile, binding.server, to, failure, *force)
+        }
+        (MoveStep::HandOver { spare }, None, BindingPhase::Active) => {
+            let text = format!("server {} is shutting down", binding.server);
+            let cause = MoveProblem { reason: ProfileMove::SHUTTING_DOWN.to_owned(), text };
+            leave_after_failure(draft, profile, binding.server, spare, &cause, false)
         }
         (MoveStep::Prepare { to }, None, BindingPhase::Active) => vms::prepare(draft, profile, to),
         (MoveStep::Prepare { .. }, ..) => Err(Rejection::MoveInProgress { profile: profile.clone() }),

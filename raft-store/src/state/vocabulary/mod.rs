@@ -113,6 +113,7 @@ impl Level for MoveStep {
             Self::Relocate { spare: _, failure, force: _ } | Self::Revert { to: _, failure, force: _ } => {
                 failure.level()
             }
+            Self::HandOver { spare: _ } => Vocabulary::RELEASE_0_6,
             Self::Switch(target) => target.level(),
         }
     }

@@ -216,15 +216,24 @@ levels! {
     ProblemKey { Self { severity, subject: _, reason: _, part: _ } => severity.level() }
     Severity { Self::Critical | Self::Warning | Self::Info => OLDEST }
     TaskChange {
-        Self::BeginEvacuation { server: _, to: _, parts: _ } | Self::CancelUpgrade | Self::Dismiss(_) => OLDEST,
+        Self::BeginEvacuation { server: _, to: _, parts: _ } | Self::CancelRoll | Self::Dismiss(_) => OLDEST,
         Self::BeginRefill { server: _, parts: _ } | Self::GoalsReached(_) => OLDEST,
-        Self::BeginUpgrade(upgrade) | Self::AdvanceUpgrade { task: _, upgrade } => upgrade.level(),
+        Self::BeginRoll(roll) | Self::AdvanceRoll { task: _, roll } => roll.level(),
+        Self::StopCluster | Self::Halt(_) | Self::StartCluster => Vocabulary::RELEASE_0_6,
         Self::Finish(results) => highest(results.iter().map(|(_, cause)| cause.level())),
     }
-    Upgrade {
+    Roll {
         Self {
-            version: _, remaining: _, done: _, step, step_timeout_ms: _, restart_all: _, force: _, known_faults: _,
-        } => step.level()
+            version: _, remaining, done: _, step, step_timeout_ms: _, restart_all: _, force: _, known_faults: _, reboot,
+        } => highest([remaining.level(), step.level(), Vocabulary::RELEASE_0_6.when(reboot.is_some())])
     }
-    UpgradeStep { Self::Drain | Self::Restart { instance: _ } | Self::Check | Self::Resume => OLDEST }
+    RollMachine {
+        Self::Director(_) => OLDEST,
+        Self::Server { server: _, director: _ } => Vocabulary::RELEASE_0_6,
+    }
+    RollStep {
+        Self::Drain | Self::Restart { instance: _ } | Self::Check | Self::Resume => OLDEST,
+        Self::Plan | Self::Hook => Vocabulary::RELEASE_0_6,
+        Self::Evacuate { moves: _, since: _ } | Self::Refill { moves: _, since: _ } => Vocabulary::RELEASE_0_6,
+    }
 }

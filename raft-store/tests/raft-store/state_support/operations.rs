@@ -19,7 +19,7 @@ pub fn parse_operation(verb: &str, words: &mut Line<'_>, state: &State) -> Opera
     let if_match = words.etag();
     match verb {
         "recall" => Operation::RepeatAnswer,
-        "cancel-upgrade" => Operation::ChangeTask(TaskChange::CancelUpgrade),
+        "cancel-upgrade" => Operation::ChangeTask(TaskChange::CancelRoll),
         "cancel-ca" => Operation::ChangeCa(CaChange::Cancel),
         "outrun" => Operation::Outrun { revision: Revision(parse(words.next())), epoch: Epoch(parse(words.next())) },
         "rests" => rests(words),

@@ -1,6 +1,7 @@
 //! The guide for three machines, with Debian's packages and a real systemd. Each machine then fails in turn, under load.
 
 mod clients;
+mod power;
 
 use std::process::Command;
 use std::time::{Duration, Instant};
@@ -35,18 +36,9 @@ enum Fault {
 #[test]
 #[ignore = "it boots three containers, and needs a release build for the default timeouts: `make test-long` runs it"]
 fn the_guide_leads_to_databases_that_survive_the_loss_of_each_machine() -> Result<()> {
-    let page = read_page("how-to/three-machines.md")?;
-    in_lab(Layout { san: true, ..Layout::of(&MACHINES.map(|name| (name, Active)), 0) }, |lab| {
-        let mut build = Command::new(format!("{SOURCE}/node/debian/build"));
-        build.arg(lab.programs.twinrail()?).arg(lab.run_dir().join("share"));
-        shell::run(build.env("DPKG_DEB_COMPRESSOR_TYPE", "none"))?;
-        let mut array = Array::start(lab, None)?;
-        array.add_target(TARGET, &[(1, LUN_BYTES), (2, LUN_BYTES)])?;
-        super::admit_initiators_of(&page, &mut array)?;
-        MACHINES.iter().try_for_each(|name| lab.reset_network(name))?;
-        let mut machines = boot_all(lab, Lab::reset_network)?;
+    with_guide(|lab, machines, page| {
         machines["m1"].run(include_str!("refusals.sh"))?;
-        run_blocks(lab, &mut machines, &page)?;
+        run_blocks(lab, machines, page)?;
         machines["m2"].run(include_str!("upkeep.sh"))?;
         let problems = machines["m1"].run("twinrail problem list")?;
         ensure!(!problems.contains("LAN_PORT_HAS_ADDRESS") && !problems.contains("RAIL_MISROUTED"), "{problems}");
@@ -55,13 +47,28 @@ fn the_guide_leads_to_databases_that_survive_the_loss_of_each_machine() -> Resul
             fill_with_dirty_pages(lab, &machines["m1"], &mut clients)?;
             for fault in [Fault::OneRail, Fault::PowerCut, Fault::Reboot, Fault::BothRails] {
                 for victim in MACHINES {
-                    let result = fail(lab, &mut machines, &mut clients, victim, fault);
+                    let result = fail(lab, machines, &mut clients, victim, fault);
                     result.with_context(|| format!("{fault:?} of {victim}"))?;
                 }
             }
             Ok(())
         })?;
         clients.into_iter().try_for_each(|client| client.finish(lab))
+    })
+}
+
+/// Boots the machines, with the packages and the array that the guide needs.
+fn with_guide(test: impl FnOnce(&Lab, &mut Containers, &str) -> Result<()>) -> Result<()> {
+    let page = read_page("how-to/three-machines.md")?;
+    in_lab(Layout { san: true, ..Layout::of(&MACHINES.map(|name| (name, Active)), 0) }, |lab| {
+        let mut build = Command::new(format!("{SOURCE}/node/debian/build"));
+        build.arg(lab.programs.twinrail()?).arg(lab.run_dir().join("share"));
+        shell::run(build.env("DPKG_DEB_COMPRESSOR_TYPE", "none"))?;
+        let mut array = Array::start(lab, None)?;
+        array.add_target(TARGET, &[(1, LUN_BYTES), (2, LUN_BYTES), (3, 64 << 20)])?;
+        super::admit_initiators_of(&page, &mut array)?;
+        MACHINES.iter().try_for_each(|name| lab.reset_network(name))?;
+        test(lab, &mut boot_all(lab, Lab::reset_network)?, &page)
     })
 }
 
@@ -84,8 +91,7 @@ fn fail(lab: &Lab, machines: &mut Containers, clients: &mut [Client], victim: &s
     let time = began.elapsed();
     println!("{fault:?} of {victim}: both databases commit after {time:.1?}");
     ensure!(fault != Fault::PowerCut || time < ANSWERS_AFTER_POWER_CUT, "the takeover took {time:?}");
-    // A server that shuts down in order keeps its profiles for five minutes.
-    if let Some(index) = moving.filter(|_| fault != Fault::Reboot) {
+    if let Some(index) = moving {
         let profile = json(&machines[other], &format!("profile show db{number}"))?;
         ensure!(
             profile["binding"]["server"] == answer["profiles"][index]["target"],

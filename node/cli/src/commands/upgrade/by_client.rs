@@ -128,6 +128,7 @@ pub(super) async fn inspect(session: &Session, director: &str) -> Result<v1::Res
 
 async fn survey(session: &Session) -> Result<Survey, Failure> {
     Ok(Survey {
+        includes_applications: false,
         cluster: cluster(session).await?,
         servers: list_all!(session, servers.list_servers(ListServersRequest {}), servers),
         profiles: list_all!(session, profiles.list_profiles(ListProfilesRequest {}), profiles),

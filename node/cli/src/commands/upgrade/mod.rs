@@ -15,7 +15,7 @@ use super::task;
 use crate::Format;
 use crate::failure::Failure;
 use crate::output::{print_json, say};
-use crate::session::{Session, act, list_all, send};
+use crate::session::{Session, act, send};
 use crate::text::short;
 
 #[derive(Args, Debug)]
@@ -43,7 +43,7 @@ impl Upgrade {
             }
             changed_defaults::print(&process, &cluster);
         }
-        let restarted = if let Some(task) = running_task(session).await? {
+        let restarted = if let Some(task) = task::running(session, v1::TaskKind::Upgrade).await? {
             eprintln!("an upgrade is already running");
             follow(session, &task.name).await?;
             task.remaining.iter().map(|director| short(director)).collect()
@@ -56,7 +56,7 @@ impl Upgrade {
     }
 }
 
-async fn cancel(session: &Session) -> Result<(), Failure> {
+pub(super) async fn cancel(session: &Session) -> Result<(), Failure> {
     act!(session, cluster.cancel_upgrade(CancelUpgradeRequest {}), "cancelled");
     // The change is committed, so a failed status query is not an error.
     for director in cluster(session).await.unwrap_or_default().directors {
@@ -65,11 +65,6 @@ async fn cancel(session: &Session) -> Result<(), Failure> {
         }
     }
     Ok(())
-}
-
-async fn running_task(session: &Session) -> Result<Option<v1::Task>, Failure> {
-    let tasks = list_all!(session, tasks.list_tasks(ListTasksRequest { open_only: true }), tasks);
-    Ok(tasks.into_iter().find(|task| task.kind() == v1::TaskKind::Upgrade && task.end_time.is_none()))
 }
 
 /// Returns the restarted directors.

@@ -1,12 +1,15 @@
 //! The cluster as a whole.
 
-pub mod upgrade;
+mod reboot;
+mod stop;
+mod upgrade;
 
 use std::sync::OnceLock;
 
 use tonic::{Request, Response};
+use twinrail_common::upgrade::{REBOOT_STEP_TIMEOUT, STEP_TIMEOUT};
 use twinrail_control::writers;
-use twinrail_proto::domain::{QuorumGrace, ResourceKind, Revision, Timing, Upgrade};
+use twinrail_proto::domain::{QuorumGrace, ResourceKind, Revision, Roll, Timing};
 use twinrail_proto::grpc::convert::{
     Path, Problems, duration, parse_reference, read_grace, read_millis, read_timing, resource_name, timestamp,
     write_grace, write_timing,
@@ -23,6 +26,7 @@ use crate::api::{Api, audit_text};
 use crate::cluster::status::PathStatus;
 use crate::raft::calls::Intent;
 use crate::serving::servers::lun_rules::seen_luns;
+use reboot::Selection;
 use twinrail_status::tasks::task_name;
 
 #[tonic::async_trait]
@@ -92,17 +96,54 @@ impl v1::cluster_service_server::ClusterService for Api {
     async fn upgrade_cluster(&self, request: Request<v1::UpgradeClusterRequest>) -> Reply<v1::UpgradeClusterResponse> {
         let (head, v1::UpgradeClusterRequest { restart_all, step_timeout, request_id, validate_only, force }) =
             Head::split(request);
-        let step_timeout_ms = upgrade::read_step_timeout(step_timeout)?;
-        let options = Upgrade { restart_all, force, step_timeout_ms, ..Default::default() };
+        let step_timeout_ms = upgrade::read_step_timeout(step_timeout, STEP_TIMEOUT)?;
+        let options = Roll { restart_all, force, step_timeout_ms, ..Default::default() };
         let outcome = self.begin_upgrade(head.change(request_id, validate_only), options).await?;
         Ok(Response::new(v1::UpgradeClusterResponse { outcome: Some(outcome) }))
     }
 
+    async fn reboot_cluster(&self, request: Request<v1::RebootClusterRequest>) -> Reply<v1::RebootClusterResponse> {
+        let (head, request) = Head::split(request);
+        let v1::RebootClusterRequest {
+            servers,
+            directors,
+            labels,
+            step_timeout,
+            resume,
+            request_id,
+            validate_only,
+            force,
+        } = request;
+        let selected = v1::WhatIfRequest { servers, directors, labels, stale_ok: false };
+        let selection = match (resume, selected == v1::WhatIfRequest::default()) {
+            (false, true) => Ok(Selection::All),
+            (false, false) => Ok(Selection::Some(selected)),
+            (true, true) => Ok(Selection::Rest),
+            (true, false) => Err("cannot be combined with servers, directors or labels"),
+        };
+        let selection = checked(|problems| problems.check(&Path::Root("resume"), selection))?;
+        let step_timeout_ms = upgrade::read_step_timeout(step_timeout, REBOOT_STEP_TIMEOUT)?;
+        let options = Roll { force, step_timeout_ms, ..Default::default() };
+        Box::pin(self.begin_reboot(head.change(request_id, validate_only), selection, options)).await.map(Response::new)
+    }
+
+    async fn stop_cluster(&self, request: Request<v1::StopClusterRequest>) -> Reply<v1::StopClusterResponse> {
+        let (head, v1::StopClusterRequest { request_id, validate_only }) = Head::split(request);
+        let outcome = self.set_stopped(&head.change(request_id, validate_only), true).await?;
+        Ok(Response::new(v1::StopClusterResponse { outcome: Some(outcome) }))
+    }
+
+    async fn start_cluster(&self, request: Request<v1::StartClusterRequest>) -> Reply<v1::StartClusterResponse> {
+        let (head, v1::StartClusterRequest { request_id, validate_only }) = Head::split(request);
+        let outcome = self.set_stopped(&head.change(request_id, validate_only), false).await?;
+        Ok(Response::new(v1::StartClusterResponse { outcome: Some(outcome) }))
+    }
+
     async fn cancel_upgrade(&self, request: Request<v1::CancelUpgradeRequest>) -> Reply<v1::CancelUpgradeResponse> {
         let (head, v1::CancelUpgradeRequest { request_id, validate_only }) = Head::split(request);
-        let running = self.read(&head, false).await?.running_upgrade().map(|(task, _)| task);
+        let running = self.read(&head, false).await?.running_roll().map(|(task, _)| task);
         let head = head.change(request_id, validate_only);
-        let intent = Intent::Apply(Operation::ChangeTask(TaskChange::CancelUpgrade));
+        let intent = Intent::Apply(Operation::ChangeTask(TaskChange::CancelRoll));
         let mut outcome = head.outcome(self.change(&head, intent).await?);
         if let Some(task) = running.filter(|_| !outcome.replayed) {
             outcome.effects = vec![upgrade::updated(task_name(task), "state", "running", "cancelled")];

@@ -6,7 +6,7 @@ use futures::future::join_all;
 use tokio::time::Instant;
 use tonic::{Request, Response, Status};
 use twinrail_common::status::reason::problem;
-use twinrail_proto::domain::{Goal, Name, ResourceKind, Revision, Task, TaskResult};
+use twinrail_proto::domain::{Goal, Name, ResourceKind, Revision, RollMachine, Task, TaskResult};
 use twinrail_proto::grpc::convert::{Path, reference, resource_name, timestamp, write_move_problem};
 use twinrail_proto::grpc::v1::{self, Reason, TaskState};
 use twinrail_raft_store::state::{Operation, State, TaskChange};
@@ -17,7 +17,8 @@ use crate::api::page::{Newest, Page, Pager};
 use crate::api::resource::checked;
 use crate::api::{Api, status};
 use crate::control::inspection::moves::blockers_of;
-use crate::monitoring::monitor::tasks::{adapters_at, drain_obstacle, task_progress};
+use crate::monitoring::monitor::cluster_stop::disk_obstacle;
+use crate::monitoring::monitor::tasks::{CHECKING_DISKS, adapters_at, drain_obstacle, task_progress};
 use crate::raft::calls::Intent;
 
 /// The tasks of a page for which servers are asked what blocks them. GetTask always asks.
@@ -81,7 +82,7 @@ impl Api {
                 task.progress.clone_from(text);
                 task.problem = self.cluster.core().reports.quorum_problem().or(cause.clone().map(Into::into));
                 if task.problem.is_none() && index < MAX_EXPLAINED {
-                    task.problem = self.obstacle(id, deadline).await;
+                    task.problem = self.obstacle(id, text, deadline).await;
                 }
                 if task.problem.is_some() {
                     task.set_state(TaskState::Waiting);
@@ -91,8 +92,13 @@ impl Api {
         join_all(updates).await;
     }
 
-    /// What blocks a drain or a pending move. Finding it takes a plan, or a question to the server.
-    async fn obstacle(&self, id: Revision, deadline: Instant) -> Option<v1::Problem> {
+    /// What blocks a drain, a pending move or the cluster's stop. Finding it takes a plan, or a question to the server.
+    async fn obstacle(&self, id: Revision, progress: &str, deadline: Instant) -> Option<v1::Problem> {
+        if progress == CHECKING_DISKS {
+            return disk_obstacle(&self.cluster, false, deadline)
+                .await
+                .map(|found| problem(found.reason(), found.text));
+        }
         let goal = self.cluster.local_state().tasks().get(&id)?.goal.clone();
         if let Goal::Drain { director } = &goal {
             return drain_obstacle(&self.cluster, director).map(Into::into);
@@ -150,7 +156,10 @@ fn kind(goal: &Goal) -> v1::TaskKind {
         Goal::Evacuate { .. } => v1::TaskKind::Evacuation,
         Goal::Refill { .. } => v1::TaskKind::Refill,
         Goal::Drain { .. } => v1::TaskKind::Drain,
-        Goal::Upgrade(_) => v1::TaskKind::Upgrade,
+        Goal::Roll(roll) if roll.reboot.is_some() => v1::TaskKind::Reboot,
+        Goal::Roll(_) => v1::TaskKind::Upgrade,
+        Goal::StopCluster => v1::TaskKind::ClusterStop,
+        Goal::StartCluster => v1::TaskKind::ClusterStart,
     }
 }
 
@@ -162,8 +171,9 @@ fn remaining(state: &State, id: Revision, goal: &Goal) -> Vec<String> {
             open.map(|part| reference(ResourceKind::Profile, part.goal.profile())).collect()
         }
         Goal::Drain { director } => adapters_at(state, director).collect(),
-        Goal::Upgrade(upgrade) => {
-            upgrade.remaining.iter().map(|name| resource_name(ResourceKind::Director, name)).collect()
+        Goal::Roll(roll) => {
+            roll.remaining.iter().map(RollMachine::key).map(|(kind, name)| resource_name(kind, name)).collect()
         }
+        Goal::StopCluster | Goal::StartCluster => Vec::new(),
     }
 }

@@ -3,19 +3,20 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use futures::future::join_all;
-use tokio::time::{Instant, timeout_at};
+use tokio::time::Instant;
 use twinrail_common::status::reason::problem;
 use twinrail_control::moves::silence::is_off;
 use twinrail_proto::domain::{AdapterId, AdapterKind, Name, ResourceKey, ResourceKind};
 use twinrail_proto::grpc::convert::{adapter_name, resource_name};
 use twinrail_proto::grpc::internal::v1::inspect_server_response::Contact;
-use twinrail_proto::grpc::internal::v1::{Finding, InspectServerResponse, Inspection};
+use twinrail_proto::grpc::internal::v1::{Finding, Inspection};
 use twinrail_proto::grpc::v1::{Disruption, Reason};
 
 use super::dependencies;
 use super::impact::{Impact, Move, OnServer, Stop, deployed};
-use super::inspect::{inspect_port, inspect_server, signs_in};
+use super::inspect::{inspect_port, inspect_until, signs_in};
 use super::ports::describe_fault;
+use super::target::assess_target;
 use crate::cluster::calls::cluster::Cluster;
 use crate::reports::applications::not_apart;
 use crate::serving::homes::vhba_session;
@@ -36,7 +37,7 @@ pub(super) async fn assess(cluster: &Cluster, impact: &Impact, mode: Mode) -> Ve
     let directors = impact.readdressed.iter().filter_map(|it| assess_addresses(cluster, it));
     let mut all: Vec<Disruption> = servers.into_iter().chain(lans).flatten().chain(directors).collect();
     if let Some(planned) = &impact.prepares {
-        all.extend(assess_target(cluster, planned, mode.deadline).await);
+        all.extend(assess_target(cluster, &planned.profile, &planned.to, mode.deadline).await);
     }
     if let Some((target, inspection)) = &impact.cancels {
         all.extend(assess_cancellation(cluster, target, inspection.clone(), mode.deadline).await);
@@ -121,42 +122,21 @@ async fn assess_server(cluster: &Cluster, server: &Name, impact: &OnServer, mode
         let text = format!("cannot check whether its disks are in use, or flush them: {cause}");
         all.extend(vhbas().map(|it| on_adapter(cluster, it, server, Reason::DiskUseUnknown, &text, blocking)));
     }
-    for service in &impact.new_services {
-        let inspection = Inspection { service: service.to_string(), ..Inspection::default() };
-        all.extend(of_findings(cluster, server, inspect_until(cluster, server, inspection, deadline).await.findings));
+    for profile in impact.new_services.iter().filter(|_| unknown.is_none()) {
+        all.extend(assess_target(cluster, profile, server, deadline).await);
     }
     if let Some(moves) = &impact.moves {
-        all.extend(assess_target(cluster, moves, deadline).await);
-        all.extend(dependencies::of_move(cluster.core(), &moves.profile).filter(|_| before_stop));
+        all.extend(assess_target(cluster, &moves.profile, &moves.to, deadline).await);
+        all.extend(dependencies::of_move(cluster.core(), &moves.profile.name).filter(|_| before_stop));
     }
     all
 }
 
-/// What keeps the target of a move from taking the profile.
-pub(super) async fn assess_target(cluster: &Cluster, planned: &Move, deadline: Instant) -> Vec<Disruption> {
-    let Move { profile: _, to, device_names, service, uid, needs_ipv6 } = planned;
-    let service = service.as_ref().map(Name::to_string).unwrap_or_default();
-    let inspection = Inspection {
-        device_names: device_names.clone(),
-        service,
-        uid: *uid,
-        needs_ipv6: *needs_ipv6,
-        ..Inspection::default()
-    };
-    let answer = inspect_until(cluster, to, inspection, deadline).await;
-    if answer.contact() == Contact::Inspected {
-        return of_findings(cluster, to, answer.findings);
-    }
-    let resource = resource_name(ResourceKind::Server, to);
-    let text = format!("the target, server {to}, is offline or its agent is not attached");
-    vec![Disruption { resource, reason: Reason::ServerOffline.into(), text, blocking: true }]
-}
-
 /// An operator may bring two profiles of a group together, or move to other software, and is only warned.
-fn warnings_of(cluster: &Cluster, Move { profile, to, .. }: &Move) -> Vec<Disruption> {
+fn warnings_of(cluster: &Cluster, Move { profile: moving, to }: &Move) -> Vec<Disruption> {
     let offer = cluster.core().reports.agents.offer(to).unwrap_or_default();
     let state = cluster.core().state.read();
-    let Some(moving) = state.profiles().get(profile).map(|stored| &stored.value) else { return Vec::new() };
+    let profile = &moving.name;
     let differs = |file| {
         problem(
             Reason::FilesDiffer,
@@ -185,16 +165,6 @@ async fn assess_cancellation(
         answer.findings.push(Finding { adapter: 0, reason: Reason::AgentNotAttached.into(), text });
     }
     of_findings(cluster, target, answer.findings)
-}
-
-async fn inspect_until(
-    cluster: &Cluster,
-    server: &Name,
-    inspection: Inspection,
-    deadline: Instant,
-) -> InspectServerResponse {
-    let late = InspectServerResponse { contact: Contact::NoAnswer.into(), ..Default::default() };
-    timeout_at(deadline, inspect_server(cluster, server, inspection)).await.unwrap_or(late)
 }
 
 /// The device daemon keeps disks connected while no agent runs.

@@ -171,6 +171,7 @@ fn can_disrupt(operation: &Operation) -> bool {
             MoveStep::Stop { .. } | MoveStep::Release { .. } | MoveStep::Switch(_) => false,
             MoveStep::Return { .. } | MoveStep::Revert { .. } | MoveStep::Finish { .. } => false,
             MoveStep::Replace { .. } | MoveStep::Stay { .. } | MoveStep::Relocate { .. } => false,
+            MoveStep::HandOver { .. } => false,
         },
         // These only add something.
         CreateDirector(_) | CreateServer(_) | CreateUser(_) | CreateLan(_) | CreateSan(_) | CreatePool(_) => false,

@@ -39,8 +39,8 @@ pub struct OnServer {
     pub moves: Option<Move>,
     /// The profiles whose applications are stopped or restarted, each with a description.
     pub applications: Vec<(Name, String)>,
-    /// The services that the server must start for profiles that it already has.
-    pub new_services: BTreeSet<Name>,
+    /// The profiles that the server already has, and that get another service.
+    pub new_services: Vec<Profile>,
     /// The server stops an application before the disks leave.
     pub stops_first: Option<Stop>,
 }
@@ -55,31 +55,13 @@ pub enum Stop {
 
 #[derive(Debug, PartialEq)]
 pub struct Move {
-    pub profile: Name,
+    pub profile: Box<Profile>,
     pub to: Name,
-    /// The NICs that the target must create.
-    pub device_names: BTreeMap<u32, String>,
-    pub service: Option<Name>,
-    /// The user ID that the service must have.
-    pub uid: Option<u32>,
-    pub needs_ipv6: bool,
 }
 
 impl Move {
     pub fn of(profile: &Profile, to: &Name) -> Self {
-        // A device that is named after its MAC can only be the vNIC's own, which the target may still be removing.
-        let named = profile.vnics.values().filter(|it| !profile.application.vm || it.device_name.is_some());
-        let named = named.filter(|_| !profile.application.settings.own_network);
-        let device_names = named.map(|it| (it.id.0, profile.device_of(it).to_string())).collect();
-        let service = profile.application.service.clone();
-        Self {
-            profile: profile.name.clone(),
-            uid: profile.service_uid(),
-            to: to.clone(),
-            device_names,
-            service,
-            needs_ipv6: profile.needs_ipv6(),
-        }
+        Self { profile: Box::new(profile.clone()), to: to.clone() }
     }
 }
 
@@ -172,8 +154,9 @@ impl Impact {
                 .applications
                 .push((before.name.clone(), "the system shuts down, because its boot LUN changes".to_owned()));
         }
-        let service = after.application.service.clone();
-        server.new_services.extend(service.filter(|it| before.application.service.as_ref() != Some(it)));
+        if after.application.service.is_some() && after.application.service != before.application.service {
+            server.new_services.push(after.clone());
+        }
         let changes_network = before.application.settings.own_network != after.application.settings.own_network;
         for vnic in before.vnics.values() {
             match after.vnics.values().find(|it| it.id == vnic.id) {

@@ -2,24 +2,27 @@
 
 use std::time::Duration;
 
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout, timeout_at};
 use tonic::transport::Channel;
 use tonic::{Request, Response, Status};
 use twinrail_common::clock;
 use twinrail_common::link::LONGEST_RETRY;
+use twinrail_common::process::reboot;
 use twinrail_control::moves::HEARS_ALL_WITHIN;
 use twinrail_control::moves::silence::LastSigns;
 use twinrail_datapath::Cause;
 use twinrail_failover::Moment;
-use twinrail_proto::domain::{AdapterId, Name, UplinkState};
+use twinrail_proto::domain::{AdapterId, Name, RollMachine, UplinkState};
+use twinrail_proto::grpc::internal::v1::home_service_client::HomeServiceClient;
 use twinrail_proto::grpc::internal::v1::inspect_server_response::Contact;
 use twinrail_proto::grpc::internal::v1::inspection_service_client::InspectionServiceClient;
 use twinrail_proto::grpc::internal::v1::inspection_service_server::InspectionService;
 use twinrail_proto::grpc::internal::v1::{
     CountDropsRequest, CountDropsResponse, InspectPortRequest, InspectPortResponse, InspectServerRequest,
-    InspectServerResponse, Inspection, InspectionResult,
+    InspectServerResponse, Inspection, InspectionResult, RebootStatus, RebootStep,
 };
 use twinrail_proto::grpc::v1::RestrictedFrames;
+use twinrail_status::observed::printable;
 
 use crate::cluster::calls::cluster::Cluster;
 use crate::cluster::core::{Core, SharedCore};
@@ -53,6 +56,47 @@ pub(crate) async fn inspect_server(cluster: &Cluster, server: &Name, inspection:
         best = answer.filter(|it| it.contact() > best.contact()).unwrap_or(best);
     }
     InspectServerResponse { silent_ms: signs.heard.map(age_ms), shut_down_ms: signs.shut_down.map(age_ms), ..best }
+}
+
+/// The same, with a deadline after which the agent counts as not answering.
+pub(super) async fn inspect_until(
+    cluster: &Cluster,
+    server: &Name,
+    inspection: Inspection,
+    deadline: Instant,
+) -> InspectServerResponse {
+    let late = InspectServerResponse { contact: Contact::NoAnswer.into(), ..Default::default() };
+    timeout_at(deadline, inspect_server(cluster, server, inspection)).await.unwrap_or(late)
+}
+
+/// Has a machine perform a step of its reboot. If it has both roles, its agent does that.
+pub(crate) async fn reboot_step(
+    cluster: &Cluster,
+    machine: &RollMachine,
+    step: RebootStep,
+) -> Result<RebootStatus, String> {
+    let core = cluster.core();
+    let status = match machine {
+        RollMachine::Server { server, .. } => {
+            let answer =
+                inspect_server(cluster, server, Inspection { reboot: Some(step), ..Inspection::default() }).await;
+            let has_answered = answer.contact() == Contact::Inspected;
+            answer.reboot.ok_or(if has_answered {
+                "its agent is older than 0.6"
+            } else {
+                "its agent does not answer"
+            })?
+        }
+        RollMachine::Director(director) if *director == core.own => reboot::perform(step).await,
+        RollMachine::Director(director) => {
+            let call = |channel| {
+                let request = core.identity.request(step.clone());
+                async move { HomeServiceClient::new(channel).reboot(request).await }
+            };
+            core.links.call(director, AGENT_TIMEOUT, call).await.map_err(|_| "it does not answer")?.into_inner()
+        }
+    };
+    if status.error.is_empty() { Ok(status) } else { Err(printable(&status.error)) }
 }
 
 /// The state of a network device on a director. None: it cannot be determined.
@@ -114,14 +158,23 @@ async fn inspect_here(core: &Core, server: &Name, inspection: Inspection) -> Ins
         () = falls_silent => Err(Contact::Recent),
         result = timeout(AGENT_TIMEOUT, core.reports.agents.inspect(server, inspection)) => result.unwrap_or(Err(Contact::NoAnswer)),
     };
-    let (contact, InspectionResult { findings, applications, log, .. }) = match result {
+    let (contact, InspectionResult { findings, applications, log, reboot, offer, .. }) = match result {
         Ok(result) => (Contact::Inspected, result),
         Err(Contact::Recent) if is_silent(core, server) => (Contact::Silent, InspectionResult::default()),
         Err(contact) => (contact, InspectionResult::default()),
     };
     let silent_ms = core.reports.silence_of(server).map(|silence| silence.as_millis() as u64);
     let shut_down_ms = core.reports.agents.shut_down_at(server).map(age_ms);
-    InspectServerResponse { contact: contact.into(), findings, applications, log, silent_ms, shut_down_ms }
+    InspectServerResponse {
+        contact: contact.into(),
+        findings,
+        applications,
+        log,
+        silent_ms,
+        shut_down_ms,
+        reboot,
+        offer,
+    }
 }
 
 fn is_silent(core: &Core, server: &Name) -> bool {

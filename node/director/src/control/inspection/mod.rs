@@ -19,6 +19,7 @@ mod indirect;
 pub mod inspect;
 pub mod moves;
 pub mod ports;
+mod target;
 mod warnings;
 
 pub use guard::{Checked, GuardError};

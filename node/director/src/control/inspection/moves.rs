@@ -13,9 +13,10 @@ use twinrail_proto::grpc::internal::v1::inspect_server_response::Contact;
 use twinrail_proto::grpc::v1::{ApplicationState, ApplicationStatus, ApplicationStep, Disruption, Reason, StepState};
 use twinrail_raft_store::state::{Operation, Versioned};
 
-use super::assess::{Mode, assess, assess_target};
-use super::impact::{Impact, Move};
+use super::assess::{Mode, assess};
+use super::impact::Impact;
 use super::inspect::inspect_server;
+use super::target::assess_target;
 use crate::cluster::calls::cluster::Cluster;
 use crate::raft::calls::{Answer as CallAnswer, CallError};
 use crate::serving::servers::repair::failure;
@@ -60,6 +61,28 @@ pub(crate) async fn blockers_of(cluster: &Cluster, profile: &Name, deadline: Ins
     vec![Disruption { resource, reason: Reason::DiskFlushing.into(), text, blocking: true }]
 }
 
+/// What would keep a move from beginning now.
+pub(crate) async fn move_obstacle(
+    cluster: &Cluster,
+    profile: &Name,
+    to: &Name,
+    deadline: Instant,
+) -> Option<Disruption> {
+    let impact = Impact::of_release(&cluster.core().state.read().profiles().get(profile)?.value, Some(to));
+    blocking(assess(cluster, &impact, Mode { flush: false, force: false, deadline }).await).into_iter().next()
+}
+
+/// What still uses the disks of a profile whose application has stopped, or has not been written out.
+pub(crate) async fn disks_in_use(
+    cluster: &Cluster,
+    profile: &Profile,
+    flush: bool,
+    deadline: Instant,
+) -> Vec<Disruption> {
+    let impact = Impact::of_release(profile, None).after_stop();
+    blocking(assess(cluster, &impact, Mode { flush, force: false, deadline }).await)
+}
+
 async fn application(cluster: &Cluster, profile: &Versioned<Profile>) -> Application {
     let server = &profile.value.binding.as_ref().expect("a moving profile is bound").server;
     let answer = inspect_server(cluster, server, Inspection::default()).await;
@@ -94,7 +117,7 @@ fn is_booting(cluster: &Cluster, profile: &Profile, server: &Name) -> bool {
 
 /// A diskless server restarts through its firmware when its profile has left.
 async fn check_return(cluster: &Cluster, profile: &Profile, server: &Name, deadline: Instant) -> Check {
-    let blockers = assess_target(cluster, &Move::of(profile, server), deadline).await;
+    let blockers = Vec::from_iter(assess_target(cluster, profile, server, deadline).await);
     let is_offline = blockers.iter().any(|blocker| blocker.reason() == Reason::ServerOffline);
     let age =
         profile.last_move.as_ref().map(|record| cluster.core().consensus.cluster_time().saturating_sub(record.began));
@@ -105,11 +128,10 @@ async fn check_return(cluster: &Cluster, profile: &Profile, server: &Name, deadl
 async fn release_blockers(cluster: &Cluster, profile: &Profile, stopped: bool, deadline: Instant) -> Vec<Disruption> {
     let release = profile.binding.as_ref().and_then(|binding| binding.pending.as_ref()).expect("a release is checked");
     // The target is asked first: inspecting an idle disk opens it exclusively, which could make a `mount` fail.
-    if let Some(target) = release.to.as_ref().filter(|_| !release.force) {
-        let blockers = assess_target(cluster, &Move::of(profile, target), deadline).await;
-        if !blockers.is_empty() {
-            return blockers;
-        }
+    if let Some(target) = release.to.as_ref().filter(|_| !release.force)
+        && let Some(blocker) = assess_target(cluster, profile, target, deadline).await
+    {
+        return vec![blocker];
     }
     let impact = Impact::of_release(profile, release.to.as_ref());
     let impact = if stopped { impact.after_stop() } else { impact };

@@ -16,7 +16,7 @@ use crate::serving::traffic::failovers::NewReceipts;
 
 const FAILOVER_CAUSES: [&str; 7] =
     ["director_lost", "paths_lost", "uplink_lost", "drain", "rebalance", "operator", "homeless"];
-const MOVE_CAUSES: [&str; 3] = ["server_lost", "application_failed", "operator"];
+const MOVE_CAUSES: [&str; 4] = ["server_lost", "application_failed", "shutdown", "operator"];
 const MOVE_RESULTS: [&str; 3] = ["done", "failed", "stayed"];
 
 /// An isolated director exports no problems, because the other directors may be serving all profiles.
@@ -163,6 +163,7 @@ fn cause_label(cause: &FailoverCause) -> &'static str {
         FailoverCause::Rebalance => "rebalance",
         FailoverCause::Homeless => "homeless",
         FailoverCause::ProfileMove { record, .. } if record.server_lost => "server_lost",
+        FailoverCause::ProfileMove { record, .. } if record.is_handover() => "shutdown",
         FailoverCause::ProfileMove { record, .. } if record.failure.is_some() => "application_failed",
         FailoverCause::ProfileMove { .. } | FailoverCause::Operator => "operator",
     }

@@ -4,6 +4,8 @@
 //! others. So all directors give the same answer, and a new leader continues the list. A director that receives no list
 //! computes its own.
 
+pub mod cluster_stop;
+pub mod handovers;
 mod observe;
 pub mod problems;
 mod reports;

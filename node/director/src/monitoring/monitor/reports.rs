@@ -54,6 +54,8 @@ pub struct Answer {
     pub version: u64,
     /// The loss of the quorum in the director's own list, if the leader has just sent its list.
     pub no_quorum: Option<ClusterProblem>,
+    /// The director's machine is shutting down.
+    pub is_leaving: bool,
 }
 
 /// The answers of all directors that give one. The others are asked only about servers that are not attached here.
@@ -67,6 +69,15 @@ pub async fn collect(cluster: &Cluster, mut servers: BTreeSet<Name>, version: Op
     let answers =
         join_all(others.map(|name| async move { Some((name.clone(), ask(core, name, question).await?)) })).await;
     answers.into_iter().flatten().chain([(core.own.clone(), own)]).collect()
+}
+
+/// The reports on these servers, from any director to which they are attached.
+pub async fn reports_on(cluster: &Cluster, servers: BTreeSet<Name>) -> BTreeMap<Name, ServerReport> {
+    let reports = server_reports(cluster, &servers);
+    if reports.len() == servers.len() {
+        return reports;
+    }
+    collect(cluster, servers, None).await.into_values().flat_map(|answer| answer.servers).collect()
 }
 
 /// `None` if the director is down.
@@ -98,6 +109,7 @@ pub fn answer(cluster: &Cluster, servers: &BTreeSet<Name>) -> Answer {
         problems: settings.chain(webhook).chain(backup).chain(san_warnings(core)).collect(),
         version: core.reports.monitor.snapshot().version,
         no_quorum: None,
+        is_leaving: core.reports.shutdowns.is_leaving(),
     }
 }
 

@@ -1,6 +1,6 @@
 //! The progress of unfinished tasks, and the leader's loop that records their results.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use twinrail_common::clock;
@@ -10,16 +10,20 @@ use twinrail_proto::grpc::convert::adapter_name;
 use twinrail_proto::grpc::v1::Reason;
 use twinrail_raft_store::state::{Operation, State, TaskChange};
 
-use super::reports::{collect, server_reports};
+use super::cluster_stop::all_reports;
+use super::reports::reports_on;
 use crate::cluster::calls::cluster::Cluster;
 use crate::cluster::core::SharedCore;
 use crate::control::inspection::staying_adapters;
-use twinrail_status::observed::{Cause, ServerReport, report_of};
+use twinrail_status::cluster_stop::{of_start, of_stop};
+use twinrail_status::observed::{Cause, report_of};
 use twinrail_status::tasks::{Progress, of_profile};
 
 const INTERVAL: Duration = Duration::from_millis(250);
 /// The results in one command. The others wait for the next.
 const FINISH_AT_ONCE: usize = 256;
+/// The progress of a cluster's stop once all applications have stopped.
+pub const CHECKING_DISKS: &str = "checking the disks";
 
 pub async fn follow_tasks(core: SharedCore) {
     let cluster = Cluster::new(core.clone());
@@ -59,7 +63,9 @@ pub(crate) async fn task_progress(
         let profiles = state.unfinished_tasks().filter_map(|(_, task)| state.profiles().get(task.goal.profile()?));
         profiles.filter_map(|profile| Some(profile.value.binding.as_ref()?.server.clone())).collect()
     };
-    let reports = reports_on(cluster, servers).await;
+    let concerns_all =
+        cluster.local_state().unfinished_task_of(None).is_some_and(|(_, task)| !matches!(task.goal, Goal::Roll(_)));
+    let reports = if concerns_all { all_reports(cluster).await } else { reports_on(cluster, servers).await };
     let leader = cluster.core().consensus.leader();
     let state = cluster.local_state();
     let progress = |id, goal: &Goal| match goal {
@@ -76,17 +82,18 @@ pub(crate) async fn task_progress(
             0 => Progress::Unfinished("waiting for another director to become the leader".to_owned(), None),
             left => Progress::Unfinished(format!("draining, {left} left"), None),
         }),
-        Goal::Upgrade(upgrade) => Some(Progress::Unfinished(upgrade.progress(), None)),
+        Goal::Roll(roll) => {
+            let cause = roll.reboot.as_ref().map(|reboot| &reboot.waits_for).filter(|cause| !cause.is_empty());
+            Some(Progress::Unfinished(cause.map_or(roll.progress(), |it| format!("{}: {it}", roll.progress())), None))
+        }
+        // The task has begun since the reports were collected.
+        Goal::StopCluster | Goal::StartCluster if !concerns_all => None,
+        Goal::StopCluster => {
+            Some(of_stop(&state, &reports).unwrap_or(Progress::Unfinished(CHECKING_DISKS.to_owned(), None)))
+        }
+        Goal::StartCluster => Some(of_start(&state, &reports, waited(id))),
     };
     state.unfinished_tasks().filter_map(|(id, task)| Some((id, progress(id, &task.goal)?))).collect()
-}
-
-async fn reports_on(cluster: &Cluster, servers: BTreeSet<Name>) -> BTreeMap<Name, ServerReport> {
-    let reports = server_reports(cluster, &servers);
-    if reports.len() == servers.len() {
-        return reports;
-    }
-    collect(cluster, servers, None).await.into_values().flat_map(|answer| answer.servers).collect()
 }
 
 /// Replaces a symptom by its cause from the list of problems, such as the array's reason for refusing a login.

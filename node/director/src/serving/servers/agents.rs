@@ -19,7 +19,9 @@ use twinrail_proto::domain::{KeyId, Name, RailAddresses, Revision};
 use twinrail_proto::grpc::convert::timestamp;
 use twinrail_proto::grpc::internal::v1::agent_message::Message;
 use twinrail_proto::grpc::internal::v1::agent_service_server::AgentService;
-use twinrail_proto::grpc::internal::v1::{AgentMessage, AttachRequest, DirectorMessage, PermitGrant, Released};
+use twinrail_proto::grpc::internal::v1::{
+    Activity, AgentMessage, AttachRequest, DirectorMessage, PermitGrant, Released,
+};
 use twinrail_raft_store::state::{Operation, Rejection, State};
 use twinrail_security::Certificate;
 
@@ -278,6 +280,7 @@ async fn push(
                 && last.qos == message.qos
                 && last.rail_mbps == message.rail_mbps
                 && last.lacks_quorum_lease == message.lacks_quorum_lease
+                && last.sees_shutdown == message.sees_shutdown
                 && has_same_keys(last, &message)
         });
         if !same && sender.send(Ok(message.clone())).await.is_err() {
@@ -314,7 +317,9 @@ async fn listen(
             Message::Devices(report) => {
                 let guests = report.prepared.iter().filter(|guest| guest.resumed);
                 let resumed: BTreeSet<Revision> = guests.map(|guest| Revision(guest.bound_since)).collect();
-                let applications = observations(&report.applications, server);
+                // The applications of a server that shuts down fail, because systemd stops them.
+                let is_running = report.activity() != Activity::ShuttingDown;
+                let applications = observations(if is_running { &report.applications } else { &[] }, server);
                 core.reports.agents.on_devices(server, session, report);
                 claims_changed.notify_one();
                 notify_targets(core, server);

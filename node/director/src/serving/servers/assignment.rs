@@ -2,6 +2,7 @@
 
 use twinrail_datapath::AdapterQos;
 use twinrail_failover::permit;
+use twinrail_failover::spares::is_protected;
 use twinrail_proto::domain::{AdapterId, Binding, BindingPhase, Mount, Name, Profile, Timing, Vhba, VlanMode, Vnic};
 use twinrail_proto::grpc::convert::{write_lun_numbers, write_lun_rules};
 use twinrail_proto::grpc::internal::v1::{
@@ -33,6 +34,7 @@ pub fn assignment(core: &Core, server: &Name) -> DirectorMessage {
         qos: state.is_qos_active().then(|| qos(&state, server)),
         rail_mbps: state.configured_speed(&Link::ServerRail(server.clone())),
         lacks_quorum_lease: !core.control.read(|control| control.has_told_lease()),
+        sees_shutdown: core.reports.shutdowns.is_any_seen(),
         ..DirectorMessage::default()
     }
 }
@@ -59,6 +61,8 @@ fn profile(core: &Core, state: &State, profile: &Profile) -> AssignedProfile {
         let rules = lun_rules::assigned(state, profile, AdapterId(assigned.adapter), &request.refused_luns);
         AssignedVhba { lun_rules: rules.map(write_lun_rules), ..assigned }
     };
+    let leaves_since = profile.binding.as_ref().and_then(Binding::stopping_since);
+    let halted_since = state.halted_since(&profile.name).filter(|_| profile.application.needs_stop());
     AssignedProfile {
         name: profile.name_there().to_string(),
         revision: state.profiles()[&profile.name].modified.0,
@@ -70,14 +74,18 @@ fn profile(core: &Core, state: &State, profile: &Profile) -> AssignedProfile {
         memory_bytes: profile.application.settings.memory.bytes(),
         max_restarts: profile.application.settings.restart_limit().unwrap_or_default(),
         maintenance: profile.application.settings.maintenance,
-        stopped: profile.is_stopped(),
+        // A diskless server would restart through its firmware after a departure.
+        stopped: profile.is_stopped() || halted_since.is_some() && profile.boots(),
+        is_protected: is_protected(profile) && state.cluster_stop().is_none(),
+        is_doomed: core.reports.shutdowns.is_doomed(&profile.name),
+        is_moving: releasing || leaves_since.is_some(),
         started_at: profile.service_state.started_at.unwrap_or_default().0,
         restarted_at: profile.service_state.restarted_at.unwrap_or_default().0,
         after: profile.application.settings.after.iter().map(dependency).collect(),
         prepared: false,
         prepared_elsewhere: profile.prepared().is_some(),
         bound_since: profile.binding.as_ref().and_then(|it| it.since).map_or(0, |it| it.0),
-        stopping_since: profile.binding.as_ref().and_then(Binding::stopping_since).map_or(0, |it| it.0),
+        stopping_since: leaves_since.max(halted_since.filter(|_| !profile.boots())).map_or(0, |it| it.0),
         mounts: profile.application.mounts.iter().filter_map(|(name, it)| mount(profile, name, it)).collect(),
         service: profile.application.service.as_ref().map(Name::to_string).unwrap_or_default(),
         vnics: profile.vnics.values().map(|it| vnic(core, profile, it)).collect(),

@@ -1,22 +1,21 @@
-//! The start of an upgrade. The leader performs its steps: see `api::rolling_upgrade`.
+//! The start of an upgrade. The leader performs its steps: see `api::roll`.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use futures::future::try_join_all;
 use tonic::Status;
-use twinrail_common::upgrade::{Processes, STEP_TIMEOUT, Survey, fault_digest};
-use twinrail_proto::domain::{AdminState, Name, ResourceKind, Revision, Upgrade};
+use twinrail_common::upgrade::{Processes, Survey, fault_digest};
+use twinrail_proto::domain::{AdminState, Name, ResourceKind, Revision, Roll, RollMachine};
 use twinrail_proto::grpc::convert::Path;
 use twinrail_proto::grpc::v1;
 use twinrail_raft_store::state::{Operation, TaskChange};
 
 use crate::api::call::{ChangeHead, Head};
-use crate::api::overview::write_cluster;
-use crate::api::resource::{ReadableResource, addressed, checked, stamp};
+use crate::api::resource::{addressed, checked};
+use crate::api::roll::observe::survey_cluster;
 use crate::api::{Api, status};
-use crate::cluster::calls::cluster::Cluster;
 use crate::cluster::calls::leader::digest;
-use crate::cluster::status::AdapterCounts;
 use crate::control::inspection::Checked;
 use crate::raft::calls::CallError;
 use crate::raft::calls::Intent;
@@ -24,13 +23,13 @@ use twinrail_status::tasks::task_name;
 
 impl Api {
     /// Makes all checks that are possible before the first change, and begins the task. `upgrade` has only the options.
-    pub(super) async fn begin_upgrade(&self, head: ChangeHead, mut upgrade: Upgrade) -> Result<v1::Outcome, Status> {
+    pub(super) async fn begin_upgrade(&self, head: ChangeHead, mut upgrade: Roll) -> Result<v1::Outcome, Status> {
         let asked = digest(format!("upgrade {} {}", upgrade.restart_all, upgrade.force).as_bytes());
         let head = head.asking(asked);
-        if let Some(replayed) = self.earlier_upgrade(&head, asked).await? {
+        if let Some(replayed) = self.earlier_roll(&head, asked).await? {
             return Ok(head.outcome(replayed));
         }
-        let survey = survey_cluster(&self.cluster);
+        let survey = survey_cluster(&self.cluster, false);
         survey.check_directors().map_err(refuse)?;
         let processes = self.inspect_directors(&survey).await?;
         let mut effects = Vec::new();
@@ -40,32 +39,38 @@ impl Api {
             survey.check_drain(&director, &moves).map_err(refuse)?;
             let process = &processes[&director];
             upgrade.version.clone_from(&process.installed_version);
-            upgrade.remaining.push(name);
+            upgrade.remaining.push(RollMachine::Director(name));
             effects.push(updated(director, "version", &process.running_version, &process.installed_version));
         }
         if upgrade.remaining.is_empty() {
             return Ok(head.outcome(Checked::default()));
         }
-        upgrade.known_faults = survey.faults().iter().map(|fault| fault_digest(fault)).collect();
-        if upgrade.known_faults.len() > Upgrade::MAX_KNOWN_FAULTS {
-            let faults = upgrade.known_faults.len();
-            return Err(refuse(format!("{faults} paths and adapters do not work; see `twinrail problem list`")));
-        }
-        let operation = Operation::ChangeTask(TaskChange::BeginUpgrade(Box::new(upgrade)));
-        let outcome = head.outcome(self.change(&head, Intent::Apply(operation)).await?);
-        // No task would mean that there was nothing to do, so it is named even if this director lags behind.
-        let task = if outcome.validate_only { String::new() } else { task_name(Revision(outcome.revision)) };
-        Ok(v1::Outcome { effects, task, ..outcome })
+        upgrade.known_faults = known_faults(&survey)?;
+        Ok(v1::Outcome { effects, ..self.begin_roll(&head, upgrade).await? })
     }
 
-    /// Returns the result if the call is a retry, and fails if another upgrade is running.
-    async fn earlier_upgrade(&self, head: &ChangeHead, asked: u64) -> Result<Option<Checked>, Status> {
+    pub(super) async fn begin_roll(&self, head: &ChangeHead, roll: Roll) -> Result<v1::Outcome, Status> {
+        let operation = Operation::ChangeTask(TaskChange::BeginRoll(Box::new(roll)));
+        let outcome = head.outcome(self.change(head, Intent::Apply(operation)).await?);
+        // No task would mean that there was nothing to do, so it is named even if this director lags behind.
+        let task = if outcome.validate_only { String::new() } else { task_name(Revision(outcome.revision)) };
+        Ok(v1::Outcome { task, ..outcome })
+    }
+
+    /// Returns the result if the call is a retry, and fails if another upgrade or reboot is running.
+    pub(super) async fn earlier_roll(&self, head: &ChangeHead, asked: u64) -> Result<Option<Checked>, Status> {
         let state = self.read(head.head(), false).await?;
         if let Some(applied) = head.replay(&state).filter(|_| head.answered(&state) == Some(asked)) {
             return Ok(Some(Checked { task: Some(applied.revision), applied, ..Checked::default() }));
         }
-        match state.running_upgrade() {
-            Some((task, _)) => Err(refuse(format!("an upgrade is already running as task t-{task}"))),
+        match state.running_roll() {
+            Some((task, Roll { reboot: None, .. })) => {
+                Err(refuse(format!("an upgrade is already running as task t-{task}")))
+            }
+            Some((task, _)) => Err(refuse(format!("a reboot is already running as task t-{task}"))),
+            None if state.cluster_stop().is_some() => {
+                Err(refuse("the cluster is stopped; run `twinrail cluster start` first".to_owned()))
+            }
             None => Ok(None),
         }
     }
@@ -86,23 +91,17 @@ impl Api {
     }
 }
 
-/// What this director's API would report. It reads the state, so the caller must not hold it.
-pub(crate) fn survey_cluster(cluster: &Cluster) -> Survey {
-    let api = Api { cluster: cluster.clone(), last_change: Default::default(), turns: Default::default() };
-    let status = cluster.status();
-    let state = cluster.local_state();
-    let cluster = write_cluster(&status, AdapterCounts::default(), &state, false);
-    let deployed = state.profiles().values().filter(|found| found.value.binding.is_some());
-    let profiles: Vec<v1::Profile> =
-        deployed.map(|found| api.show_profile(&state, &found.value, stamp(found))).collect();
-    let servers: Vec<v1::Server> = state.servers().values().map(|found| found.value.write(stamp(found))).collect();
-    drop(state);
-    Survey { cluster, profiles, servers: servers.into_iter().map(|server| api.with_condition(server)).collect() }
+pub(super) fn known_faults(survey: &Survey) -> Result<BTreeSet<u32>, Status> {
+    let faults: BTreeSet<u32> = survey.faults().iter().map(|fault| fault_digest(fault)).collect();
+    match faults.len() {
+        ..=Roll::MAX_KNOWN_FAULTS => Ok(faults),
+        count => Err(refuse(format!("{count} paths and adapters do not work; see `twinrail problem list`"))),
+    }
 }
 
 /// In milliseconds.
-pub(super) fn read_step_timeout(timeout: Option<prost_types::Duration>) -> Result<u64, Status> {
-    let timeout = timeout.map_or(Some(STEP_TIMEOUT), |given| Duration::try_from(given).ok());
+pub(super) fn read_step_timeout(timeout: Option<prost_types::Duration>, default: Duration) -> Result<u64, Status> {
+    let timeout = timeout.map_or(Some(default), |given| Duration::try_from(given).ok());
     let millis = timeout.and_then(|timeout| u64::try_from(timeout.as_millis()).ok()).filter(|millis| *millis > 0);
     checked(|problems| problems.check(&Path::Root("step_timeout"), millis.ok_or("expected 1 ms or more")))
 }
@@ -121,6 +120,6 @@ fn director_name(resource: &str) -> Result<Name, Status> {
     addressed(ResourceKind::Director, resource, "").map(|(name, _)| name)
 }
 
-fn refuse(problem: String) -> Status {
+pub(super) fn refuse(problem: String) -> Status {
     status::of_call(CallError::InvalidTarget(format!("nothing was changed: {problem}")))
 }

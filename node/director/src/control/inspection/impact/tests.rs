@@ -89,21 +89,10 @@ fn changes_that_take_something_away_are_listed() {
 }
 
 #[test]
-fn a_move_stops_nothing_but_takes_the_disks_and_needs_the_device_names() {
+fn a_move_stops_nothing_but_takes_the_disks_and_needs_a_target() {
     let server = &Impact::of_release(&running(), Some(&name("s2"))).servers[&name("s1")];
     assert_eq!(summary(server), (vec![], vec![vec![]]));
-    let device_names = [(1, "eth0".to_owned())].into();
-    assert_eq!(
-        server.moves,
-        Some(Move {
-            profile: running().name,
-            uid: None,
-            to: name("s2"),
-            device_names,
-            service: None,
-            needs_ipv6: false
-        })
-    );
+    assert_eq!(server.moves, Some(Move::of(&running(), &name("s2"))));
     assert_eq!(Impact::of_release(&Profile { binding: None, ..running() }, None), Impact::default());
 }
 

@@ -20,6 +20,7 @@ use twinrail_raft_store::state::{Applied, Operation, ServiceAction};
 pub(crate) use self::directors::staying_adapters;
 pub(super) use self::spares::RoomCheck;
 use super::dependencies;
+use super::target::check_deployment;
 use crate::cluster::calls::cluster::Cluster;
 use crate::cluster::core::Core;
 use crate::raft::calls::{Intent, LeaderRequest};
@@ -53,7 +54,6 @@ impl Check {
             CreateSan(_) | UpdateSan { .. } if request.validate_only => Self::Targets,
             CreatePool(_) | UpdatePool { .. } | UpdateTemplate { .. } => Self::Settings(None),
             CreateProfile { .. } | CreateVnic { .. } | UpdateVnic { .. } | CreateVhba { .. } => Self::Settings(None),
-            BindProfile { .. } if request.validate_only => Self::Settings(None),
             BindProfile { .. } => Self::Deployment,
             UpdateProfile { name: profile, .. } | UpdateVhba { profile, .. } => {
                 Self::Settings(core.state.read().profiles().get(profile).map(|stored| Box::new(stored.value.clone())))
@@ -81,7 +81,9 @@ impl Check {
             _ = timeout_at(deadline, core.consensus.applied(applied.revision)).await;
         }
         let resources: Vec<&Resource> = applied.events.iter().filter_map(|event| event.resource.as_ref()).collect();
-        let mut warnings = match &self {
+        let is_deployment = matches!(self, Self::Deployment);
+        let check = if is_deployment && preview { Self::Settings(None) } else { self };
+        let mut warnings = match &check {
             Self::Drain(director) => {
                 let mut warnings = directors::lost_quorum(core, director);
                 warnings.extend(directors::drain(core, director));
@@ -97,11 +99,14 @@ impl Check {
         for resource in resources {
             if let Resource::Profile(profile) = resource {
                 warnings.extend(diskless::check(core, profile));
-                if let Self::Settings(before) = &self {
+                if is_deployment {
+                    warnings.extend(check_deployment(cluster, profile, deadline).await);
+                }
+                if let Self::Settings(before) = &check {
                     warnings.extend(networks::check_gateways(&core.state.read(), before.as_deref(), profile));
                 }
             }
-            warnings.extend(match (&self, resource) {
+            warnings.extend(match (&check, resource) {
                 (Self::Ports, Resource::Lan(lan)) => networks::check_ports(cluster, lan, deadline).await,
                 (Self::Targets, Resource::San(san)) => targets::check(core, san, deadline).await,
                 (Self::Settings(before), Resource::Profile(profile)) => {
