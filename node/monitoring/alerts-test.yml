@@ -28,6 +28,12 @@ tests:
         values: 1x80
       - { series: 'twinrail_lease_seconds{cluster="old", instance="d1"}', values: 1.3x80 }
       - { series: 'twinrail_term{cluster="restless", instance="d1"}', values: 1+0.5x80 }
+      # The cluster is stopped, and then powered off.
+      - { series: 'up{job="twinrail", cluster="stopped", instance="d1"}', values: 1x4 0x75 }
+      - { series: 'twinrail_problems{cluster="stopped", instance="d1"}', values: 1x4 stale }
+      - series: 'twinrail_problem{cluster="stopped", acknowledged="false", severity="warning",
+          reason="cluster_stopped"}'
+        values: 1x4 stale
       # An application keeps failing in different ways.
       - series: 'twinrail_problem{cluster="loop", acknowledged="false", severity="critical", reason="service_failed"}'
         values: _x67 1 stale 1 stale
@@ -81,6 +87,7 @@ tests:
           - { labels: '{alertname="TwinrailDirectorDown", cluster="dark", severity="warning"}', value: 1 }
           - { labels: '{alertname="TwinrailClusterDown", cluster="split", severity="critical"}', value: 1 }
           - { labels: '{alertname="TwinrailProblem", cluster="cut-off", severity="warning"}', value: 1 }
+          - { labels: '{alertname="TwinrailProblem", cluster="stopped", severity="warning"}', value: 1 }
           - { labels: '{alertname="TwinrailNoProblemList", cluster="old", severity="warning"}', value: 1 }
           - { labels: '{alertname="TwinrailElections", cluster="restless", severity="warning"}', value: 1 }
           - { labels: '{alertname="TwinrailOutage", cluster="loop", severity="critical"}', value: 1 }

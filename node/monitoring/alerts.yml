@@ -4,10 +4,17 @@
 groups:
   - name: twinrail
     rules:
-      # What only Prometheus can know.
+      # What only Prometheus can know. After `twinrail cluster stop`, the directors may be off.
+
+      - record: twinrail:cluster:stopped
+        expr: >-
+          max by (cluster) (twinrail_problem{reason="cluster_stopped"})
+          or (twinrail:cluster:stopped and on (cluster) up{job="twinrail"} unless on (cluster) twinrail_problems)
 
       - alert: TwinrailClusterDown
-        expr: (max by (cluster) (twinrail_lease_seconds) or max by (cluster) (up{job="twinrail"})) == 0
+        expr: >-
+          (max by (cluster) (twinrail_lease_seconds) or max by (cluster) (up{job="twinrail"})) == 0
+          unless on (cluster) twinrail:cluster:stopped
         for: 1m
         labels:
           severity: critical
@@ -20,7 +27,7 @@ groups:
             rails. If their data is lost, see "Most directors have lost their stores" in docs/how-to/recovery.md.
 
       - alert: TwinrailDirectorDown
-        expr: up{job="twinrail"} == 0
+        expr: up{job="twinrail"} == 0 unless on (cluster) twinrail:cluster:stopped
         for: 5m
         labels:
           severity: warning

@@ -25,6 +25,7 @@ fn an_application_moves_with_its_profile() -> Result<()> {
         failed_moves_leave_it_running(lab, cli, &site)?;
         cli.run("server evacuate s2 --to s1")?;
         site.wait_for_starts(lab, &["s1", "s2", "s2", "s2", "s1"])?;
+        it_stops_and_starts_with_the_cluster(lab, cli, &site)?;
         cli.run("profile undeploy shop")?;
         is_gone_from(lab, &site, "s1")?;
         site.check_disk()
@@ -101,6 +102,18 @@ fn failed_moves_leave_it_running(lab: &Lab, cli: &Cli, site: &Site) -> Result<()
     std::fs::remove_file(lab.run_dir().join("s1/fail-start"))?;
     site.wait_for_starts(lab, &["s1", "s2", "s2", "s2"])?;
     is_gone_from(lab, site, "s1")
+}
+
+fn it_stops_and_starts_with_the_cluster(lab: &Lab, cli: &Cli, site: &Site) -> Result<()> {
+    std::fs::write(lab.run_dir().join("s1/fail-stop"), "")?;
+    ensure!(cli.run("cluster stop --timeout 500ms").is_err(), "the cluster has stopped with a running service");
+    cli.wait_until("task list --open", WITHIN, |tasks| tasks.to_string().contains("profile shop: "))?;
+    std::fs::remove_file(lab.run_dir().join("s1/fail-stop"))?;
+    cli.run("cluster stop --timeout 30s")?;
+    site.check_disk()?;
+    cli.must_fail("profile move shop --server s2", "the cluster is stopped")?;
+    cli.run("cluster start --timeout 30s")?;
+    site.wait_for_starts(lab, &["s1", "s2", "s2", "s2", "s1", "s1"])
 }
 
 /// Waits until the server has neither the site's process, nor its mount, nor its address.

@@ -7,7 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use twinrail_failover::spares::{Agents, Decision, is_protected};
-use twinrail_proto::domain::{Binding, Name, Profile, RollMachine};
+use twinrail_proto::domain::{Binding, Name, Profile, Reboot, RollMachine};
 use twinrail_raft_store::state::State;
 
 use crate::Outline;
@@ -44,18 +44,25 @@ pub fn sort(state: &State, machines: &mut [RollMachine], leader: Option<&Name>) 
 }
 
 /// What happens to the profiles of each remaining machine, if nothing else changes.
-pub fn forecast(state: &State, agents: &Agents, Position { remaining, rebooted }: Position<'_>) -> Vec<Evacuation> {
-    let (mut moved, mut rebooted) = (BTreeMap::<Name, Profile>::new(), rebooted.clone());
+pub fn forecast(state: &State, agents: &Agents, remaining: &[RollMachine], so_far: Reboot) -> Vec<Evacuation> {
+    let Reboot { mut rebooted, mut returning, .. } = so_far;
+    let mut moved = BTreeMap::<Name, Profile>::new();
     let visit = |index: usize| {
         let position = Position { remaining: &remaining[index..], rebooted: &rebooted };
         let evacuation = plan(state, &Outline::of(state).with_profiles(moved.values()), agents, position);
-        for (name, fate) in &evacuation {
-            let Fate::Moves { to, returns: false } = fate else { continue };
-            let profile = moved.entry(name.clone()).or_insert_with(|| state.profiles()[name].value.clone());
-            let claims = profile.binding.take().map(|binding| binding.claims).unwrap_or_default();
-            profile.binding = Some(Binding { claims, ..Binding::active(to.clone(), None) });
+        let server = remaining[index].server();
+        let returned = std::mem::take(&mut returning).into_iter().filter_map(|name| Some((name, server?)));
+        let left = evacuation.iter().filter_map(|(name, fate)| match fate {
+            Fate::Moves { to, returns: false } => Some((name.clone(), to)),
+            _ => None,
+        });
+        for (name, to) in returned.chain(left) {
+            let Some(stored) = state.profiles().get(&name) else { continue };
+            let profile = moved.entry(name).or_insert_with(|| stored.value.clone());
+            let arrive = |binding: Binding| Binding { claims: binding.claims, ..Binding::active(to.clone(), None) };
+            profile.binding = profile.binding.take().map(arrive);
         }
-        rebooted.extend(remaining[index].server().cloned());
+        rebooted.extend(server.cloned());
         evacuation
     };
     (0..remaining.len()).map(visit).collect()

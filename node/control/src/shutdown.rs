@@ -62,7 +62,8 @@ pub fn handovers(state: &State, scene: Scene<'_>, servers: &BTreeSet<Name>) -> V
         let (Fate::Moves(spare) | Fate::Waits(spare)) = fate else { return None };
         let binding = profile.binding.as_ref().filter(|binding| binding.phase == BindingPhase::Active)?;
         let is_free = is_protected(profile) && Stage::of(profile).is_none() && !is_chased(profile, agents, now);
-        (is_free && servers.contains(&binding.server)).then(|| Operation::AdvanceMove {
+        // The operating system of a diskless server reboots with its profile.
+        (is_free && !profile.boots() && servers.contains(&binding.server)).then(|| Operation::AdvanceMove {
             profile: profile.name.clone(),
             step: MoveStep::HandOver { spare },
             if_match: Some(state.profiles()[&profile.name].modified),

@@ -9,7 +9,7 @@ use twinrail_raft_store::state::{State, Versioned};
 
 use super::observed::{Application, Cause, ServerReport, report_of};
 use super::progress::Progress;
-use super::verdict::status;
+use super::verdict::{status, status_or};
 
 /// Long enough for the servers to boot, if the start is requested as soon as the directors answer.
 const STARTS_WITHIN: Duration = Duration::from_secs(600);
@@ -18,7 +18,8 @@ const RECOVERS_WITHIN: Duration = Duration::from_secs(30);
 
 type Reports = BTreeMap<Name, ServerReport>;
 
-/// The spared profiles that can stop now. A stop that has failed holds nothing up, and neither does a silent server.
+/// The spared profiles that can stop now. A service whose stop has failed may still need them, but a silent server holds
+/// nothing up.
 pub fn next_to_halt(state: &State, servers: &Reports) -> Vec<Name> {
     let active = deployed(state).filter(|stored| is_active(state, servers, stored));
     let needed: BTreeSet<&Name> = active.flat_map(|stored| &stored.value.application.settings.after).collect();
@@ -28,8 +29,8 @@ pub fn next_to_halt(state: &State, servers: &Reports) -> Vec<Name> {
 
 /// `None`: all applications have stopped, as far as their servers report. Their disks are still to be checked.
 pub fn of_stop(state: &State, servers: &Reports) -> Option<Progress> {
-    let active = deployed(state).filter(|stored| is_active(state, servers, stored)).count();
-    let failures = deployed(state).filter_map(|stored| match report_of(servers, stored)? {
+    let left = deployed(state).filter(|stored| is_active(state, servers, stored)).count();
+    let mut failures = deployed(state).filter_map(|stored| match report_of(servers, stored)? {
         report
             if report.is_halted
                 && let Application::Failed { cause, .. } = &report.application =>
@@ -38,16 +39,21 @@ pub fn of_stop(state: &State, servers: &Reports) -> Option<Progress> {
         }
         _ => None,
     });
-    let failures: Vec<Cause> = failures.collect();
-    let left = active + failures.len();
-    (left > 0).then(|| Progress::Unfinished(format!("stopping profiles, {left} left"), failures.into_iter().next()))
+    (left > 0).then(|| Progress::Unfinished(format!("stopping profiles, {left} left"), failures.next()))
 }
 
 /// `waited`: for how long something has kept a profile from working.
-pub fn of_start(state: &State, servers: &Reports, waited: Duration) -> Progress {
-    let judge = |stored| {
+pub fn of_start<'s>(state: &'s State, servers: &Reports, waited: Duration) -> Progress {
+    let judge = |stored: &'s Versioned<Profile>| {
         let report = report_of(servers, stored).filter(|report| !report.is_halted);
-        Some((stored, status(&stored.value, report))).filter(|(_, status)| !status.works())
+        let server = &stored.value.binding.as_ref()?.server;
+        let judged = match servers.contains_key(server) {
+            true => status(&stored.value, report),
+            false => {
+                status_or(&stored.value, Err(Cause::new(Reason::ServerOffline, format!("server {server} is offline"))))
+            }
+        };
+        Some((stored, judged)).filter(|(_, status)| !status.works())
     };
     let left: Vec<_> = deployed(state).filter_map(judge).collect();
     let is_follower = |cause: &Cause| cause.reason() == Reason::WaitingForProfile;
@@ -78,13 +84,12 @@ fn deployed(state: &State) -> impl Iterator<Item = &Versioned<Profile>> + Clone 
     state.profiles().values().filter(|stored| stored.value.binding.is_some())
 }
 
-/// Whether the profile's application is running or stopping.
+/// Whether the profile's application is running, is stopping, or has failed to stop.
 fn is_active(state: &State, servers: &Reports, stored: &Versioned<Profile>) -> bool {
     let profile = &stored.value;
     let is_heard = profile.binding.as_ref().is_some_and(|binding| servers.contains_key(&binding.server));
-    let has_ended = report_of(servers, stored).is_some_and(|report| {
-        report.is_halted && matches!(report.application, Application::Ready | Application::Failed { .. })
-    });
+    let has_ended =
+        report_of(servers, stored).is_some_and(|report| report.is_halted && report.application == Application::Ready);
     state.halted_since(&profile.name).is_none() || profile.application.needs_stop() && is_heard && !has_ended
 }
 

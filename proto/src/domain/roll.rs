@@ -39,6 +39,8 @@ pub struct Reboot {
     pub rebooted: BTreeSet<Name>,
     /// The profiles that move back when the current machine is done.
     pub returning: BTreeSet<Name>,
+    /// The reboot has marked the current server as evacuated, so that `server refill` works after a failure.
+    pub has_evacuated: bool,
     /// Why the current step takes long. Empty at first.
     pub waits_for: String,
 }
@@ -158,7 +160,7 @@ impl Roll {
             let both = |(profile, to)| (followed(ResourceKind::Profile, profile), followed(ResourceKind::Server, to));
             *moves = std::mem::take(moves).into_iter().map(both).collect();
         }
-        if let Some(Reboot { rebooted, returning, waits_for: _ }) = &mut self.reboot {
+        if let Some(Reboot { rebooted, returning, .. }) = &mut self.reboot {
             for (kind, names) in [(ResourceKind::Server, rebooted), (ResourceKind::Profile, returning)] {
                 *names = std::mem::take(names).into_iter().map(|name| followed(kind, name)).collect();
             }

@@ -234,7 +234,7 @@ pub const CALLS: &[Call] = &[
     answers("ProblemService/AcknowledgeProblem", r#"{"name": "problems/{problem}"}"#, &[("/outcome/replayed", "null")]),
     refuses("ProblemService/AcknowledgeProblem", r#"{"name": "problems/p-0"}"#, &["RESOURCE_NOT_FOUND"]),
     refuses("ClusterService/UpgradeCluster", r#"{"restartAll": true}"#, &["is drained"]),
-    refuses("ClusterService/RebootCluster", r#"{"resume": true}"#, &["nothing left to do"]),
+    refuses("ClusterService/RebootCluster", r#"{"resume": true}"#, &["none to continue"]),
     refuses("ClusterService/StartCluster", "{}", &["the cluster is not stopped"]),
     answers("ClusterService/StopCluster", r#"{"validateOnly": true}"#, &[("/outcome/effects/0/after", r#""stopped""#)]),
     refuses("ClusterService/CancelUpgrade", "{}", &["no upgrade is running"]),

@@ -406,6 +406,9 @@ impl Readable for v1::Cluster {
             ("timing", self.timing.as_ref().map_or_else(|| NOTHING.to_owned(), timing)),
             ("seen from", short(&self.answered_by)),
         ];
+        if self.stopped {
+            facts.insert(1, ("state", "STOPPED until `twinrail cluster start`".to_owned()));
+        }
         // A director that is not a cluster member knows nothing about the quorum.
         let lost = match self.waits_for.as_str() {
             "" => ("may be lost", losses(self.losses_tolerated, !self.leader.is_empty(), &short(&self.answered_by))),

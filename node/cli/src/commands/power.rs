@@ -40,7 +40,11 @@ pub struct Reboot {
 impl Reboot {
     pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
         if self.cancel {
-            return upgrade::cancel(session).await;
+            upgrade::cancel(session).await?;
+            eprintln!(
+                "to continue, run `twinrail cluster reboot --continue`; `twinrail server refill` brings profiles back"
+            );
+            return Ok(());
         }
         let step_timeout = session.has_own_timeout().then(|| session.timeout().try_into()).transpose();
         let step_timeout = step_timeout.map_err(|_| Failure::Usage("--timeout is too long".to_owned()))?;
@@ -68,7 +72,11 @@ impl Reboot {
         match session.format() {
             Format::Json => print_json(&to_json(&response)),
             Format::Table if outcome.validate_only => {
-                outcome.warnings.iter().for_each(|warning| eprintln!("warning: {}", warning.text));
+                outcome
+                    .disruptions
+                    .iter()
+                    .chain(&outcome.warnings)
+                    .for_each(|warning| eprintln!("warning: {}", warning.text));
                 say("nothing was changed (dry run)");
             }
             Format::Table if response.machines.iter().all(|machine| machine.director.is_empty()) => say("rebooted"),
@@ -81,7 +89,7 @@ impl Reboot {
 fn row(machine: &v1::PlannedReboot) -> Vec<String> {
     let describe = |planned: &v1::PlannedMove| {
         let (profile, target) = (short(&planned.profile), short(&planned.target));
-        match (target.is_empty(), planned.returns) {
+        match (planned.target.is_empty(), planned.returns) {
             (true, _) => format!("{profile} is DOWN"),
             (false, false) => format!("{profile} moves to {target}"),
             (false, true) => format!("{profile} moves to {target} and back"),
@@ -100,12 +108,19 @@ fn row(machine: &v1::PlannedReboot) -> Vec<String> {
 pub(crate) async fn stop(session: &Session) -> Result<(), Failure> {
     let response = send!(session, cluster.stop_cluster(StopClusterRequest {}));
     wait(session, response.outcome.as_ref()).await?;
-    let done = "stopped; all data is on the arrays, and the power can be switched off";
-    session.print_done(&response, response.outcome.as_ref(), if session.dry_run() { "stopped" } else { done });
+    match session.format() {
+        Format::Table if !session.dry_run() => say("stopped; no disk is in use, and the power can be switched off"),
+        _ => session.print_done(&response, response.outcome.as_ref(), "stopped"),
+    }
     Ok(())
 }
 
 pub(crate) async fn start(session: &Session) -> Result<(), Failure> {
+    if !session.dry_run()
+        && let Some(running) = task::running(session, v1::TaskKind::ClusterStart).await?
+    {
+        return follow(session, &running.name, session.options.timeout).await.map(|task| session.print_one(&task));
+    }
     let response = send!(session, cluster.start_cluster(StartClusterRequest {}));
     wait(session, response.outcome.as_ref()).await?;
     session.print_done(&response, response.outcome.as_ref(), "started");

@@ -12,7 +12,7 @@ fn story(state: &State, agents: &Agents, servers: &str) -> String {
     let mut remaining: Vec<_> =
         servers.split(' ').map(|it| RollMachine::Server { server: name(it), director: None }).collect();
     sort(state, &mut remaining, None);
-    let evacuations = forecast(state, agents, Position { remaining: &remaining, rebooted: &BTreeSet::new() });
+    let evacuations = forecast(state, agents, &remaining, Reboot::default());
     let describe = |(profile, fate): (&Name, &Fate)| match fate {
         Fate::Moves { to, returns } => format!(" {profile}>{to}{}", if *returns { "<" } else { "" }),
         Fate::Stays => format!(" {profile} stays"),
@@ -53,4 +53,16 @@ fn a_dedicated_spare_is_emptied_again_and_without_a_spare_nothing_moves() {
     assert_eq!(story(&state, &agents(&state), "s1"), "s1 a stuck");
     set_role(&mut state, "s4", true);
     assert_eq!(story(&state, &agents(&state), "s1 s2 s4"), "s4, s1 a>s4<, s2 b>s4<");
+}
+
+#[test]
+fn a_reboot_that_continues_counts_on_the_spare_that_its_first_machine_will_free() {
+    let mut state = cluster("");
+    ["s1", "s3", "s4"].into_iter().for_each(|server| set_role(&mut state, server, false));
+    set_role(&mut state, "s2", true);
+    let remaining = ["s3", "s1"].map(|server| RollMachine::Server { server: name(server), director: None });
+    let fate_of_a = |so_far| forecast(&state, &agents(&state), &remaining, so_far)[1][&name("a")].clone();
+    assert!(matches!(fate_of_a(Reboot::default()), Fate::Stuck(_)));
+    let so_far = Reboot { returning: [name("b")].into(), ..Reboot::default() };
+    assert_eq!(fate_of_a(so_far), Fate::Moves { to: name("s2"), returns: true });
 }

@@ -62,7 +62,7 @@ fn a_profile_stops_after_those_that_start_after_it() {
     for (stopping, next) in [("web", "pool"), ("pool", "db")] {
         assert_eq!(state.halted_since(&name(next)), None);
         let due = |application| next_to_halt(&state, &observed(&state, stopping, application).servers);
-        assert_eq!([busy(), failed(), Application::Ready].map(due), [vec![], vec![name(next)], vec![name(next)]]);
+        assert_eq!([busy(), failed(), Application::Ready].map(due), [vec![], vec![], vec![name(next)]]);
         change(&mut state, TaskChange::Halt(vec![name(next)]));
     }
     let progress = |application| of_stop(&state, &observed(&state, "db", application).servers);

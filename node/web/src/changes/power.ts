@@ -29,7 +29,8 @@ export function stopCluster(): Change {
     verb: "Stop cluster",
     danger: true,
     confirmation: cluster.value?.name,
-    intro: "Stops all applications and unmounts their disks. When the task has succeeded, the power can be switched off.",
+    intro:
+      "Stops all applications and unmounts their disks. When the task has succeeded, the power can be switched off.",
     method: ClusterService.method.stopCluster,
     request: {},
   };

@@ -1,9 +1,9 @@
 // The record of a failover, in words and as consecutive steps.
 
-import { Reason } from "@v1/reason";
 import { type Timestamp, timestampMs } from "@bufbuild/protobuf/wkt";
 import { MoveState } from "@v1/application";
 import type { Failover } from "@v1/failover";
+import { Reason } from "@v1/reason";
 import { capital, count, short, words } from "./format";
 
 export interface Step {

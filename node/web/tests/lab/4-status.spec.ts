@@ -81,6 +81,23 @@ test("a failed evacuation stays listed with its cause, and can be forced", async
   await inspect(ui, "history");
 });
 
+test("the cluster is stopped and started, and a reboot names its obstacle", async ({ ui }) => {
+  await open(ui, "tasks");
+  await press(ui, "Reboot machines");
+  await expect(ui.getByRole("dialog")).toContainText("does not run under systemd");
+  await press(ui, "Cancel");
+  await press(ui, "Stop cluster");
+  await expect(ui.getByRole("region", { name: "Plan" })).toContainText("profile shop on server s2 stops");
+  await inspect(ui, "stop-cluster");
+  const { name } = await show("cluster show");
+  await commit(ui, { [`Type ${name} to confirm`]: name });
+  await expect(ui.getByRole("status")).toContainText(/succeeded.*Stop the cluster/);
+  await press(ui, "Start cluster");
+  await inspect(ui, "start-cluster");
+  await commit(ui);
+  await expect(ui.getByRole("status")).toContainText(/succeeded.*Start the cluster/);
+});
+
 test("an outage is listed, acknowledged and cleared", async ({ ui }) => {
   await twinrail("profile undeploy shop");
   await writeFile(`${LAB_DIR}/s2/fail-start`, "");

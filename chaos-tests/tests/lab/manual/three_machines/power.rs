@@ -70,9 +70,7 @@ fn roll(lab: &Lab, machines: &mut Containers) -> Result<()> {
         if !is_leader_lost
             && task["progress"].as_str().is_some_and(|it| it.starts_with("evacuating") && it.contains("3 of 3"))
         {
-            let leader =
-                json(&machines[&order[0]], "cluster show")?["leader"].as_str().context("no leader")?.to_owned();
-            machines[&leader.replace("directors/d", "m")].run("systemctl kill --signal KILL twinrail-director")?;
+            kill_leader(machines, &order[0])?;
             is_leader_lost = true;
         }
         Ok(!is_leader_lost)
@@ -98,8 +96,7 @@ fn follow_reboot(
     options: &str,
     mut may_boot: impl FnMut(&Containers, &Value) -> Result<bool>,
 ) -> Result<String> {
-    let said = machines["m1"].run(&format!("timeout 4 twinrail cluster reboot {options} 2>&1 || true"))?;
-    let name = said.split_once("following task ").and_then(|(_, rest)| rest.split_once(';')).context(said.clone())?.0;
+    let name = begin(&machines["m1"], &format!("cluster reboot {options}"))?;
     let mut task = Value::Null;
     wait_until(ROLLS_WITHIN, "the reboot to end", || {
         let mut answers = machines.values().filter_map(|it| json(it, &format!("task show {name} --timeout 2s")).ok());
@@ -110,6 +107,20 @@ fn follow_reboot(
         Ok(!task["endTime"].is_null())
     })?;
     Ok(task["problem"]["text"].as_str().unwrap_or_default().to_owned())
+}
+
+/// Returns the task of a command, which keeps running.
+fn begin(machine: &Container, command: &str) -> Result<String> {
+    let wait = "until grep -E '^(following task|error)' said; do sleep 0.1; done";
+    let said = machine.run(&format!(": > said; twinrail {command} &> said < /dev/null &\n{wait}"))?;
+    let name = said.split_once("following task ").and_then(|(_, rest)| rest.split_once(';'));
+    Ok(name.with_context(|| said.clone())?.0.to_owned())
+}
+
+fn kill_leader(machines: &Containers, asked: &str) -> Result<()> {
+    let cluster = json(&machines[asked], "cluster show")?;
+    let name = cluster["leader"].as_str().context("no leader")?.replace("directors/d", "m");
+    machines[&name].run("systemctl kill --signal KILL twinrail-director").map(drop)
 }
 
 fn reboot_by_hand(lab: &Lab, machines: &mut Containers, db1: &Client) -> Result<()> {
@@ -139,7 +150,11 @@ fn shut_down(lab: &Lab, machines: &mut Containers, order: [usize; 3], gap: Durat
 
 fn stop_and_start(lab: &Lab, machines: &mut Containers, order: [usize; 3]) -> Result<()> {
     let began = Instant::now();
-    machines["m1"].run("twinrail cluster stop --timeout 60s")?;
+    let task = begin(&machines["m1"], "cluster stop")?;
+    if order == START_ORDERS[0] {
+        kill_leader(machines, "m1")?;
+    }
+    wait_until(RECOVERS_WITHIN, "the stop", || Ok(machines["m1"].run(&format!("twinrail task wait {task}")).is_ok()))?;
     println!("the cluster has stopped after {:.1?}", began.elapsed());
     machines.values_mut().try_for_each(|machine| machine.cut_power(lab))?;
     order.iter().try_for_each(|number| machine(machines, MACHINES[number - 1])?.power_on(lab))?;

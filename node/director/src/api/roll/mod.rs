@@ -111,6 +111,10 @@ impl<'a> Driver<'a> {
                 self.apply(Operation::SetAdminState { director, admin_state, if_match }, self.roll.force).await
             }
             (Action::Wait | Action::Drain | Action::Resume, _) => Ok(()),
+            (Action::SetEvacuated(evacuated), _) => {
+                let server = machine.key().1.clone();
+                self.apply(Operation::SetEvacuated { server, evacuated: *evacuated }, false).await
+            }
             (Action::Move(moves), _) => self.begin_moves(moves).await,
             (Action::Restart { instance }, _) => self.restart(machine, instance.clone()).await,
             (Action::Advance(roll), _) => {

@@ -13,7 +13,7 @@ use twinrail_proto::grpc::v1;
 use twinrail_raft_store::state::State;
 use twinrail_status::observed::printable;
 
-use super::step::{Move, Observation, Process, runs_hook};
+use super::step::{Move, Observation, Process, must_be_empty};
 use crate::api::Api;
 use crate::api::overview::write_cluster;
 use crate::api::resource::{ReadableResource, stamp};
@@ -50,7 +50,9 @@ pub(super) async fn process(
             cluster.inspect_director(director).await.map_err(|error| error.to_string())?;
         return Ok(Process { instance, running_version, installed_version, ..Process::default() });
     }
-    let step = RebootStep { hook_for_task: if runs_hook(roll) { task.0 } else { 0 }, ..RebootStep::default() };
+    // Asking for the hook's state starts it.
+    let step =
+        RebootStep { hook_for_task: if roll.step == RollStep::Hook { task.0 } else { 0 }, ..RebootStep::default() };
     let status = reboot_step(cluster, machine, step).await?;
     Ok(Process {
         instance: printable(&status.boot),
@@ -67,7 +69,7 @@ pub(super) async fn observe(
     machine: &RollMachine,
     process: Result<Process, String>,
 ) -> Observation {
-    let is_emptied = roll.step == RollStep::Plan || runs_hook(roll) && process.as_ref().is_ok_and(|it| it.is_hook_done);
+    let is_emptied = must_be_empty(roll, process.as_ref().ok());
     let evacuation = if is_emptied { evacuation(cluster, roll).await } else { Evacuation::new() };
     let survey = survey_cluster(cluster, roll.reboot.is_some());
     let resource = machine.director().map(|director| resource_name(ResourceKind::Director, director));
@@ -84,6 +86,7 @@ pub(super) async fn observe(
         leader: cluster.own().clone(),
         revision: state.revision(),
         is_drained: current.is_some_and(is_drained),
+        is_evacuated: machine.server().and_then(|name| state.servers().get(name)).is_some_and(|it| it.value.evacuated),
         adapters: current.map_or(0, |status| status.adapters),
         obstacle: obstacle.or_else(|| is_emptied.then(|| harm_of_loss(cluster, &state, machine))?),
         process,

@@ -12,6 +12,7 @@
 
 use std::time::Duration;
 
+use twinrail_common::process::reboot::HOOK_UNIT;
 use twinrail_common::upgrade::FIRST_REPORTS;
 use twinrail_control::reboot::{Evacuation, Fate};
 use twinrail_proto::domain::{Moves, Name, Reboot, Revision, Roll, RollMachine, RollStep};
@@ -26,12 +27,13 @@ pub struct Observation {
     pub leader: Name,
     pub revision: Revision,
     pub is_drained: bool,
+    pub is_evacuated: bool,
     pub adapters: u32,
     /// Why the roll must not continue, such as a new fault.
     pub obstacle: Option<String>,
     /// The director's process or the machine's boot, or why it could not be inspected.
     pub process: Result<Process, String>,
-    /// Of the profiles that are on the server. Empty unless the step is `Plan` or `Hook`.
+    /// Of the profiles that are on the server. Empty unless [`must_be_empty`].
     pub evacuation: Evacuation,
     /// The moves of the step that have not succeeded.
     pub moves: Vec<(Name, Move)>,
@@ -61,6 +63,7 @@ pub enum Move {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Action {
     Wait,
+    SetEvacuated(bool),
     Move(Moves),
     Drain,
     Restart { instance: String },
@@ -74,6 +77,9 @@ pub fn next(roll: &Roll, machine: &RollMachine, seen: &Observation) -> Action {
     let step = Step { roll, machine, seen };
     match &roll.step {
         RollStep::Plan => step.plan(),
+        RollStep::Evacuate { .. } if !seen.is_evacuated && seen.moves.iter().any(|(_, it)| *it == Move::NotBegun) => {
+            step.until_timeout(Action::SetEvacuated(true), "it was not marked as evacuated")
+        }
         RollStep::Evacuate { moves, .. } => step.follow(moves).unwrap_or_else(|| step.advance(RollStep::Drain)),
         RollStep::Drain => step.drain(),
         RollStep::Hook => step.hook(),
@@ -81,14 +87,22 @@ pub fn next(roll: &Roll, machine: &RollMachine, seen: &Observation) -> Action {
         RollStep::Check if seen.elapsed < FIRST_REPORTS => Action::Wait,
         RollStep::Check => step.if_safe(step.advance(RollStep::Resume)),
         RollStep::Resume if seen.is_drained => step.attempt(Action::Resume, "it was not resumed"),
+        RollStep::Resume if seen.is_evacuated && roll.reboot.as_ref().is_some_and(|reboot| reboot.has_evacuated) => {
+            step.attempt(Action::SetEvacuated(false), "it is still marked as evacuated")
+        }
         RollStep::Resume => step.refill().unwrap_or_else(|| step.next_machine()),
         RollStep::Refill { moves, .. } => step.follow(moves).unwrap_or_else(|| step.next_machine()),
     }
 }
 
-/// Whether the machine may run its hook now. Asking for the hook's state starts it.
-pub fn runs_hook(roll: &Roll) -> bool {
-    roll.step == RollStep::Hook
+/// Whether the step depends on the server's profiles, and on what the machine's absence would do.
+pub fn must_be_empty(roll: &Roll, process: Option<&Process>) -> bool {
+    match (&roll.step, process) {
+        (RollStep::Plan, _) => true,
+        (RollStep::Hook, Some(process)) => process.is_hook_done,
+        (RollStep::Restart { instance }, Some(process)) => roll.reboot.is_some() && process.instance == *instance,
+        _ => false,
+    }
 }
 
 struct Step<'a> {
@@ -104,7 +118,9 @@ impl Step<'_> {
         for (profile, fate) in &self.seen.evacuation {
             let Fate::Moves { to, returns } = fate else { continue };
             moves.insert(profile.clone(), to.clone());
-            roll.reboot.get_or_insert_default().returning.extend(returns.then(|| profile.clone()));
+            let reboot = roll.reboot.get_or_insert_default();
+            reboot.returning.extend(returns.then(|| profile.clone()));
+            reboot.has_evacuated |= !self.seen.is_evacuated;
         }
         roll.step = RollStep::Evacuate { moves, since: self.seen.revision };
         match self.seen.process.clone().err().or_else(|| self.stuck_profile()) {
@@ -152,23 +168,28 @@ impl Step<'_> {
         }
     }
 
-    /// A hook can take long, so everything that came before it is checked again.
     fn hook(&self) -> Action {
-        let has_arrival = self.seen.evacuation.values().any(|fate| matches!(fate, Fate::Moves { .. }));
-        let is_resumed = self.machine.director().is_some() && !self.seen.is_drained;
         match &self.seen.process {
             Err(error) => self.wait(error),
             Ok(Process { hook_failure: Some(failure), .. }) => self.fail(Reason::RebootFailed, failure),
-            Ok(process) if !process.is_hook_done => self.wait("its hook has not finished"),
-            Ok(_) if has_arrival || is_resumed || self.stuck_profile().is_some() => self.advance(RollStep::Plan),
+            Ok(process) if !process.is_hook_done => self.wait(&format!("its hook is still running, as {HOOK_UNIT}")),
+            Ok(_) if self.is_in_use() => self.advance(RollStep::Plan),
             Ok(process) => self.if_safe(self.advance(RollStep::Restart { instance: process.instance.clone() })),
         }
+    }
+
+    /// Whether the machine of a reboot has got work since it was emptied. A hook, or a pause after a failure, can be long.
+    fn is_in_use(&self) -> bool {
+        let has_arrival = self.seen.evacuation.values().any(|fate| matches!(fate, Fate::Moves { .. }));
+        let is_resumed = self.machine.director().is_some() && !self.seen.is_drained;
+        self.roll.reboot.is_some() && (has_arrival || is_resumed || self.stuck_profile().is_some())
     }
 
     fn restart(&self, instance: &str) -> Action {
         match &self.seen.process {
             Err(_) if self.roll.reboot.is_some() => self.wait("it has not come back from its reboot"),
             Err(_) => self.wait("it did not answer after its restart"),
+            Ok(process) if process.instance == instance && self.is_in_use() => self.advance(RollStep::Plan),
             Ok(process) if process.instance == instance => {
                 self.attempt(Action::Restart { instance: instance.to_owned() }, "it did not stop")
             }
@@ -189,9 +210,9 @@ impl Step<'_> {
         roll.remaining.remove(0);
         roll.done += 1;
         match &mut roll.reboot {
-            Some(Reboot { rebooted, returning, waits_for: _ }) => {
+            Some(Reboot { rebooted, returning, has_evacuated, waits_for: _ }) => {
                 rebooted.extend(self.machine.server().cloned());
-                returning.clear();
+                (*returning, *has_evacuated) = Default::default();
             }
             None => roll.remaining.sort_by_key(|machine| machine.director() == Some(&self.seen.leader)),
         }

@@ -37,6 +37,7 @@ fn running(instance: &str, version: &str) -> Observation {
         evacuation: [].into(),
         moves: Vec::new(),
         is_drained: true,
+        is_evacuated: false,
         adapters: 0,
         obstacle: None,
         process: Ok(Process {
@@ -122,7 +123,7 @@ fn an_upgrade_is_stored_as_in_earlier_releases() {
 /// The reboot of a machine with server s1 and director d1. Profile `a` moves back to it.
 fn reboot_at(step: RollStep) -> Roll {
     let first = RollMachine::Server { server: name("s1"), director: Some(name("d1")) };
-    let reboot = Some(Reboot { returning: [name("a")].into(), ..Reboot::default() });
+    let reboot = Some(Reboot { returning: [name("a")].into(), has_evacuated: true, ..Reboot::default() });
     Roll { remaining: vec![first, director("d2")], step, step_timeout_ms: 60_000, reboot, ..Roll::default() }
 }
 
@@ -156,7 +157,8 @@ fn a_machine_is_emptied_patched_rebooted_and_refilled() {
     let second = Roll { remaining: vec![director("d2")], done: 1, reboot, ..reboot_at(RollStep::Plan) };
     for (step, seen, action) in [
         (RollStep::Plan, movable(), advance(evacuate())),
-        (evacuate(), with_move(Move::NotBegun), Action::Move(moves("s2"))),
+        (evacuate(), with_move(Move::NotBegun), Action::SetEvacuated(true)),
+        (evacuate(), Observation { is_evacuated: true, ..with_move(Move::NotBegun) }, Action::Move(moves("s2"))),
         (evacuate(), with_move(Move::UnderWay), Action::Wait),
         (evacuate(), booted("first"), advance(RollStep::Drain)),
         (RollStep::Drain, resumed(), Action::Drain),
@@ -167,7 +169,9 @@ fn a_machine_is_emptied_patched_rebooted_and_refilled() {
         (RollStep::Hook, Observation { obstacle: Some("a fault".into()), ..booted("first") }, Action::Wait),
         (RollStep::Hook, with_profile(Fate::Stays), advance(restart())),
         (restart(), booted("first"), Action::Restart { instance: "first".into() }),
+        (restart(), movable(), advance(RollStep::Plan)),
         (restart(), booted("second"), advance(RollStep::Check)),
+        (RollStep::Resume, Observation { is_evacuated: true, ..resumed() }, Action::SetEvacuated(false)),
         (RollStep::Resume, resumed(), advance(refill())),
         (refill(), with_move(Move::NotBegun), Action::Move(moves("s1"))),
         (refill(), resumed(), Action::Advance(Box::new(second))),

@@ -4,10 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use futures::future::join_all;
 use tonic::Status;
-use twinrail_control::reboot::{self, Evacuation, Fate, Position};
+use twinrail_control::reboot::{self, Evacuation, Fate};
 use twinrail_control::what_if::Machines;
 use twinrail_failover::spares::{Agents, Offer};
-use twinrail_proto::domain::{Goal, Name, Reboot, ResourceKind, Roll, RollMachine, RollStep, TaskResult};
+use twinrail_proto::domain::{AdminState, Goal, Name, Reboot, ResourceKind, Roll, RollMachine, RollStep, TaskResult};
 use twinrail_proto::grpc::convert::{reference, resource_name};
 use twinrail_proto::grpc::internal::v1::RebootStep;
 use twinrail_proto::grpc::v1::{self, Reason};
@@ -110,15 +110,15 @@ impl Api {
         agents: &Agents,
         roll: &Roll,
     ) -> Result<Vec<Visit>, Status> {
-        let rebooted = roll.reboot.as_ref().map(|reboot| reboot.rebooted.clone()).unwrap_or_default();
-        let mut evacuations =
-            reboot::forecast(state, agents, Position { remaining: &roll.remaining, rebooted: &rebooted });
-        let is_past_its_reboot = !matches!(roll.step, RollStep::Plan | RollStep::Drain | RollStep::Hook);
+        let mut evacuations = reboot::forecast(state, agents, &roll.remaining, roll.reboot.clone().unwrap_or_default());
+        let is_past_its_reboot = roll.step != RollStep::Plan;
         if let Some(current) = evacuations.first_mut().filter(|_| is_past_its_reboot) {
             current.clear();
         }
+        // The director of a reboot that has failed is resumed before the next one leaves.
+        let is_any_drained = state.directors().values().any(|stored| stored.value.admin_state == AdminState::Drained);
         let check = |(machine, mut evacuation): (RollMachine, Evacuation)| async move {
-            if let Some(harm) = harm_of_loss(&self.cluster, state, &machine) {
+            if let Some(harm) = harm_of_loss(&self.cluster, state, &machine).filter(|_| !is_any_drained) {
                 return Err(harm);
             }
             let status = reboot_step(&self.cluster, &machine, RebootStep::default()).await;
@@ -203,14 +203,14 @@ fn rest_of_last(state: &State, options: Roll) -> Result<Roll, String> {
         _ => None,
     });
     let Some((_, mut roll)) = last.filter(|(task, _)| task.result() != Some(&TaskResult::Succeeded)) else {
-        return Err("the last reboot has nothing left to do".to_owned());
+        return Err("no reboot has failed or was cancelled, so there is none to continue".to_owned());
     };
     roll.remaining.retain(|machine| {
         machine.server().is_none_or(|server| state.servers().contains_key(server))
             && machine.director().is_none_or(|director| state.directors().contains_key(director))
     });
     match &mut roll.step {
-        RollStep::Evacuate { .. } => roll.step = RollStep::Plan,
+        RollStep::Evacuate { .. } | RollStep::Drain | RollStep::Hook => roll.step = RollStep::Plan,
         RollStep::Refill { since, .. } => *since = state.revision(),
         _ => {}
     }
