@@ -28,7 +28,7 @@ impl Lab {
         let at = self.cut_off(name)?;
         self.kill(name)?;
         if self.machine(name)?.init.is_none() {
-            self.kill_device_daemon(name)?;
+            self.fail_disks(name)?;
         } else {
             remnants::kill_all(self.namespace(name)?.name())?;
             self.machine_mut(name)?.init = None;
@@ -48,6 +48,17 @@ impl Lab {
     /// The process that has a server's disks, if there is one.
     pub fn device_daemon(&self, name: &str) -> Result<Option<Pid>> {
         Ok(remnants::processes(self.namespace(name)?.name())?.into_iter().find(remnants::is_device_daemon))
+    }
+
+    /// The process that holds the device daemon's descriptors, if there is one.
+    pub fn keeper(&self, name: &str) -> Result<Option<Pid>> {
+        Ok(remnants::processes(self.namespace(name)?.name())?.into_iter().find(remnants::is_keeper))
+    }
+
+    /// Kills the device daemon together with its keeper.
+    pub fn fail_disks(&self, name: &str) -> Result<()> {
+        remnants::kill_disk_processes(&remnants::processes(self.namespace(name)?.name())?);
+        Ok(())
     }
 
     /// SIGKILL, and waits until it is gone.

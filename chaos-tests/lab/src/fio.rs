@@ -28,6 +28,12 @@ impl Fio {
         Self::with(lab, server, &format!("{options} --filename={}", device.display()))
     }
 
+    /// Requests of mixed sizes on a block device of 32 MiB.
+    pub fn busy(lab: &Lab, server: &str, device: &Path) -> Result<Self> {
+        let options = "--ioengine=libaio --direct=1 --bsrange=4k-256k --loops=1000000";
+        Self::with(lab, server, &format!("{options} --filename={}", device.display()))
+    }
+
     fn with(lab: &Lab, server: &str, options: &str) -> Result<Self> {
         let folder = format!("--aux-path={}", lab.run_dir().display());
         let arguments: Vec<&str> = [JOB, options, &folder].into_iter().flat_map(str::split_whitespace).collect();

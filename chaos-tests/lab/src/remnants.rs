@@ -251,7 +251,26 @@ pub(super) fn processes(namespace: &str) -> Result<Vec<Pid>> {
 
 /// Whether it is the process that serves a server's disks.
 pub(super) fn is_device_daemon(pid: &Pid) -> bool {
-    fs::read(format!("/proc/{pid}/comm")).is_ok_and(|it| it == b"twinrail-disks\n")
+    is_called(pid, "twinrail-disks")
+}
+
+/// Whether it is the process that holds a device daemon's descriptors.
+pub(super) fn is_keeper(pid: &Pid) -> bool {
+    is_called(pid, "twinrail-keeper")
+}
+
+fn is_called(pid: &Pid, name: &str) -> bool {
+    fs::read_to_string(format!("/proc/{pid}/comm")).is_ok_and(|comm| comm.trim_end() == name)
+}
+
+/// Kills a device daemon and its keeper, so that the I/O of its disks fails. Returns whether either ran.
+pub(super) fn kill_disk_processes(pids: &[Pid]) -> bool {
+    let daemons: Vec<Pid> = pids.iter().copied().filter(is_device_daemon).collect();
+    let keepers: Vec<Pid> = pids.iter().copied().filter(is_keeper).collect();
+    // A running daemon would start another keeper.
+    daemons.iter().for_each(|pid| _ = kill_process(*pid, Signal::STOP));
+    keepers.iter().chain(&daemons).copied().for_each(kill_with_threads);
+    !daemons.is_empty() || !keepers.is_empty()
 }
 
 /// A process leaves the list of its namespace with its first thread, while the others may still hold the mounts.
@@ -277,8 +296,7 @@ pub(super) fn kill_all(namespace: &str) -> Result<()> {
         if Instant::now() > end {
             bail!("processes in namespace {namespace} survived SIGKILL: {pids:?}");
         }
-        if pids.iter().any(is_device_daemon) {
-            pids.iter().copied().filter(is_device_daemon).for_each(kill_with_threads);
+        if kill_disk_processes(&pids) {
             // That can take seconds, after which the other IDs may belong to processes outside this lab.
             pids = processes(namespace)?;
         }

@@ -92,6 +92,7 @@ mod uplink_cuts;
 mod vhba_ahead;
 mod vhba_bad_input;
 mod vhba_check;
+mod vhba_crashes;
 mod vhba_device_daemon;
 mod vhba_filesystem;
 mod vhba_fio;

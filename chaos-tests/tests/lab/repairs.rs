@@ -76,7 +76,7 @@ fn a_dead_file_system(mkfs: &str) -> Result<()> {
         site.wait_for_starts(lab, &["s1", "s1", "s2"])?;
         lab.script("s2", &format!("mount -o remount,ro {}", site.directory(lab, "s2")))?;
         site.wait_for_starts(lab, &["s1", "s1", "s2", "s2"])?;
-        lab.kill_device_daemon("s2")?;
+        lab.fail_disks("s2")?;
         site.wait_for_starts(lab, &["s1", "s1", "s2", "s2", "s2"])
     })
 }

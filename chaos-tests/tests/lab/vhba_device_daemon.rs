@@ -3,8 +3,7 @@
 use std::path::Path;
 use std::time::Duration;
 
-use anyhow::{Context, Result, ensure};
-use rustix::process::{Signal, kill_process};
+use anyhow::{Result, ensure};
 use twinrail_lab::card::Watched;
 use twinrail_lab::files::FileWriter;
 use twinrail_lab::fio::Fio;
@@ -31,9 +30,10 @@ fn tap_devices_outlive_the_agent_too() -> Result<()> {
 
 #[test]
 #[ignore = "the same, more often: `make test-long` runs it"]
-fn programs_do_not_notice_twenty_restarts_of_the_agent() -> Result<()> {
+fn programs_do_not_notice_many_restarts_of_the_agent_or_the_daemon() -> Result<()> {
     restart_under_load(Layout::with_servers(1).short_timeouts(), 20, Absence::AsWithSystemd)?;
-    restart_under_load(Layout::with_servers(1).in_user_space().short_timeouts(), 20, Absence::AsWithSystemd)
+    restart_under_load(Layout::with_servers(1).in_user_space().short_timeouts(), 20, Absence::AsWithSystemd)?;
+    crate::vhba_crashes::disks_survive_200_crashes_and_20_upgrades()
 }
 
 /// How long no agent runs.
@@ -119,19 +119,6 @@ fn taps_of_device_daemon(lab: &Lab) -> usize {
     let Ok(Some(pid)) = lab.device_daemon("s1") else { return 0 };
     let fds = std::fs::read_dir(format!("/proc/{}/fd", pid.as_raw_nonzero())).into_iter().flatten().flatten();
     fds.filter(|it| it.path().read_link().is_ok_and(|it| it == Path::new("/dev/net/tun"))).count()
-}
-
-#[test]
-fn a_holder_that_hangs_is_named() -> Result<()> {
-    with_disk(Layout::one_director(1).short_timeouts(), |storage| {
-        let (cli, daemon) = (storage.cli()?, storage.lab.device_daemon("s1")?.context("no holder runs")?);
-        for (signal, hangs) in [(Signal::STOP, true), (Signal::CONT, false)] {
-            kill_process(daemon, signal)?;
-            let says_so = || Ok(cli.run(&format!("vhba show {VHBA}"))?.contains("does not answer") == hangs);
-            wait_until(DONE_WITHIN, "the state of the holder", says_so)?;
-        }
-        Ok(())
-    })
 }
 
 #[test]

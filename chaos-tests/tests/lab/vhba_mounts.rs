@@ -85,13 +85,15 @@ fn leave_without_a_director_closes_the_disks_and_reports_the_loss() -> Result<()
 }
 
 #[test]
-fn the_device_daemon_is_exempt_from_the_oom_killer_and_leaves_no_link_if_killed() -> Result<()> {
+fn the_device_daemon_is_exempt_from_the_oom_killer_and_leaves_no_link_if_it_cannot_return() -> Result<()> {
     with_device_node(|Storage { lab, .. }, link| {
         let daemon = lab.device_daemon("s1")?.context("no device daemon runs")?;
         let is_exempt = std::fs::read_to_string(format!("/proc/{daemon}/oom_score_adj"))?.trim() == "-1000";
         let lacks_capability = lab.log("s1")?.contains("from the OOM killer");
         lab.kill("s1")?;
         lab.kill_device_daemon("s1")?;
+        ensure!(lab.keeper("s1")?.is_some() && link.is_symlink(), "the disk does not wait for the next daemon");
+        lab.cli("s1")?.run("server leave")?;
         wait_until(DONE_WITHIN, "the removal of the link", || Ok(!link.is_symlink()))?;
         ensure!(is_exempt != lacks_capability, "exempt: {is_exempt}; refusal logged: {lacks_capability}");
         Ok(())
@@ -142,6 +144,10 @@ fn lose_the_lun(storage: &mut Storage, unused: &Path) -> Result<()> {
     std::fs::File::create(&other)?.set_len(storage.array.medium(TARGET, 1).metadata()?.len())?;
     storage.array.present_other(TARGET, 1, &other)?;
     wait_for_problem(&cli, "no longer has the file system")?;
+    let refusals = |lab: &Lab| lab.log("s1").map(|log| log.matches("no longer has the file system").count());
+    let before = refusals(&storage.lab)?;
+    storage.lab.kill_device_daemon("s1")?;
+    wait_until(DONE_WITHIN, "the next daemon's refusal of the volume", || Ok(refusals(&storage.lab)? > before))?;
     storage.array.present(TARGET, 1)?;
     ensure!(std::fs::read(other)?.iter().all(|byte| *byte == 0), "a volume with the same name was written");
     Ok(())

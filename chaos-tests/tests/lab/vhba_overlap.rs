@@ -30,7 +30,7 @@ fn requests_overlap_safely_on_a_loop_device_and_an_nbd_socket() -> Result<()> {
         flush_follows_writes(lab, &device)?;
         waiting_lun_blocks_no_other(lab, &device, &other)?;
         writeback_needs_little_memory(storage, &other)?;
-        killed_daemon_fails_its_writes(storage, &device)
+        successor_waits_for_old_writes(storage, &device)
     })
 }
 
@@ -68,7 +68,7 @@ pub fn flush_follows_writes(lab: &Lab, device: &Path) -> Result<()> {
 fn has_realtime_threads(lab: &Lab) -> Result<()> {
     let daemon = lab.device_daemon("s1")?.context("no device daemon runs")?;
     let threads = lab.script("s1", &format!("ps -T -o cls=,comm= -p {daemon}"))?;
-    let is_realtime = threads.contains("RR vhba\n") && threads.contains("RR fuser-0\n");
+    let is_realtime = threads.contains("RR vhba\n") && threads.contains("RR fuse\n");
     ensure!(is_realtime != lab.log("s1")?.contains("real-time scheduling is not allowed"), "{threads}");
     Ok(())
 }
@@ -108,21 +108,21 @@ fn writeback_needs_little_memory(storage: &Storage, device: &Path) -> Result<()>
     succeeds(lab.spawn("s1", "writeback", Path::new("sh"), &["-euc", &script])?)
 }
 
-/// The writes are still at the array, so the next daemon's disk must not be usable until they have ended.
-fn killed_daemon_fails_its_writes(storage: &Storage, device: &Path) -> Result<()> {
+/// A killed daemon's writes are still at the array, so its successor must send nothing until they have ended.
+fn successor_waits_for_old_writes(storage: &Storage, device: &Path) -> Result<()> {
     let lab = &storage.lab;
-    let link = lab.export(&storage.cli()?, 1)?.with_extension("");
     let array = ArrayControl::open(lab)?;
     array.hold(Operation::Write)?;
-    let mut writer = fio(lab, device, DEPTH, "--rw=write:4k")?;
-    wait_for_held(&array, Operation::Write, DEPTH)?;
+    let mut writer = fio(lab, device, DEPTH / 2, "--rw=write:4k --verify=crc32c --verify_state_save=0")?;
+    wait_for_held(&array, Operation::Write, DEPTH / 2)?;
     lab.kill_device_daemon("s1")?;
-    ensure!(!writer.wait(WITHIN)?.success(), "writes succeeded that the array has not executed");
-    wait_until(WITHIN, "the next device daemon", || Ok(lab.log("s1")?.matches("vHBA started").count() == 2))?;
-    ensure!(!link.exists(), "the disk is usable while old writes are in flight");
+    let is_waiting =
+        |log: String| log.split_once("device node adopted").is_some_and(|(_, rest)| rest.contains("responding slowly"));
+    wait_until(WITHIN, "a successor that waits for its home", || lab.log("s1").map(is_waiting))?;
+    ensure!(array.held(Operation::Write)? == DEPTH / 2, "a write was repeated while it was in flight");
+    ensure!(writer.is_running()?, "writes have ended that the array has not executed");
     array.release(Operation::Write)?;
-    wait_until(WITHIN, "the new block device", || Ok(link.exists()))?;
-    succeeds(fio(lab, &link, DEPTH, "--rw=write --verify=crc32c --verify_state_save=0")?)
+    succeeds(writer)
 }
 
 /// Submits this number of requests at once. Gaps between them keep the kernel from merging them.

@@ -6,7 +6,8 @@
 //! ```
 //!
 //! * [`scsi`] has the types of vHBAs and SANs. vHBAs log in through [`san`], and [`commands`] carries SCSI commands
-//!   there from servers. A server's programs attach disks through [`nbd`] or [`tcmu`]; [`disks`] joins these there.
+//!   there from servers. A server's programs attach disks through [`nbd`], [`fuse`] or [`tcmu`]; [`disks`] joins
+//!   these there.
 //! * [`verify`] checks a disk's contents through takeovers.
 //! * Nothing here touches frames. Time, priorities and rails over RDMA come from [`twinrail_datapath`].
 
@@ -15,6 +16,7 @@ pub mod block;
 mod buffer;
 pub mod commands;
 pub mod disks;
+pub mod fuse;
 pub mod nbd;
 pub mod polling;
 pub mod san;

@@ -8,7 +8,7 @@
 //! | eBPF | `redirect`, `cgroup_program` |
 //! | netlink | `netlink`, `link`, `link_events`, `link_traffic`, `virtual_link`, `moved_link` |
 //! | netlink, other objects | `address`, `route`, `classifier`, `htb`, `xfrm`, `nftables` |
-//! | memory and files | `allocator`, `pages`, `mapped`, `hole` |
+//! | memory and files | `allocator`, `pages`, `mapped`, `hole`, `fuse` |
 //! | Fibre Channel | `scsi_generic`, `fc_service` |
 //! | RDMA | `verbs` (only with the feature `verbs`) |
 //!
@@ -28,6 +28,7 @@ mod epoll;
 mod ethtool;
 mod event;
 mod fc_service;
+mod fuse;
 mod hole;
 pub mod htb;
 mod icmp;
@@ -71,6 +72,7 @@ pub use epoll::{Epoll, Events, Readiness};
 pub use ethtool::{link_speed, switch_offloads_off};
 pub use event::EventFd;
 pub use fc_service::ask_fc_service;
+pub use fuse::{mount_fuse, unmount_lazily};
 pub use hole::punch_hole;
 pub use icmp::connect_icmp;
 pub use interface::{
@@ -85,7 +87,7 @@ pub use mapped::MappedWords;
 pub use moved_link::remove_moved_links;
 pub use namespace::{create_namespace, in_namespace, move_link, namespace_cookie, namespace_id, remove_namespace};
 pub use packet::PacketSocket;
-pub use pages::{Buffer, Pages};
+pub use pages::{Buffer, Pages, memory_file};
 pub use poll::{Interest, Ready, wait_ready};
 pub use redirect::redirect_program;
 pub use route::{device_towards, next_hop_devices};

@@ -1,10 +1,16 @@
+use std::ffi::c_void;
 use std::fmt;
+use std::fs::File;
 use std::io;
 use std::ops::{Deref, DerefMut};
+use std::os::fd::AsRawFd;
 use std::ptr::{NonNull, null_mut};
 use std::sync::Arc;
 
-use rustix::mm::{MapFlags, ProtFlags, mmap_anonymous, munmap};
+use rustix::fs::{MemfdFlags, memfd_create};
+use rustix::mm::{Advice, MapFlags, ProtFlags, madvise, mlock, mmap, mmap_anonymous, munmap};
+
+const ACCESS: ProtFlags = ProtFlags::READ.union(ProtFlags::WRITE);
 
 /// Memory divided into equal buffers with fixed addresses, suitable for DMA. A page becomes resident when it is touched
 /// or registered with hardware.
@@ -37,16 +43,47 @@ unsafe impl Send for Memory {}
 // SAFETY: as above; a shared buffer can only be read.
 unsafe impl Sync for Memory {}
 
+/// A file of zeros that exists only in memory, for [`Pages::share`]. Only the pages that are written use memory.
+pub fn memory_file(name: &str, length: usize) -> io::Result<File> {
+    let file = File::from(memfd_create(name, MemfdFlags::CLOEXEC)?);
+    file.set_len(length as u64)?;
+    Ok(file)
+}
+
 impl Pages {
     /// Allocates zeroed buffers. `size` must be a multiple of the page size (4096), so that no two buffers share a page.
     pub fn allocate(buffers: usize, size: usize) -> io::Result<Vec<Buffer>> {
+        // SAFETY: a new mapping, placed by the kernel.
+        Self::divide(buffers, size, |length| unsafe { mmap_anonymous(null_mut(), length, ACCESS, MapFlags::PRIVATE) })
+    }
+
+    /// Like [`Self::allocate`], with the contents of a [`memory_file`]. Waits until no earlier buffers of that file exist
+    /// in any process.
+    pub fn share(file: &File, buffers: usize, size: usize) -> io::Result<Vec<Buffer>> {
+        // The lock belongs to this new open file, which the mapping keeps open.
+        let file = File::options().read(true).write(true).open(format!("/proc/self/fd/{}", file.as_raw_fd()))?;
+        file.lock()?;
+        if file.metadata()?.len() < buffers.saturating_mul(size) as u64 {
+            return Err(io::ErrorKind::UnexpectedEof.into());
+        }
+        // SAFETY: a new mapping, placed by the kernel, of a file that is long enough. The lock excludes other buffers.
+        Self::divide(buffers, size, |length| unsafe { mmap(null_mut(), length, ACCESS, MapFlags::SHARED, &file, 0) })
+    }
+
+    /// `map` must return a new mapping of the given length.
+    fn divide(
+        buffers: usize,
+        size: usize,
+        map: impl FnOnce(usize) -> rustix::io::Result<*mut c_void>,
+    ) -> io::Result<Vec<Buffer>> {
         assert!(buffers > 0 && size > 0 && size.is_multiple_of(4096), "buffers are made of whole pages");
         let length = buffers.checked_mul(size).ok_or(io::ErrorKind::OutOfMemory)?;
-        let access = ProtFlags::READ | ProtFlags::WRITE;
-        // SAFETY: a new mapping, placed by the kernel; the result is checked.
-        let pointer = unsafe { mmap_anonymous(null_mut(), length, access, MapFlags::PRIVATE) }?;
+        let pointer = map(length)?;
         let start = NonNull::new(pointer.cast::<u8>()).expect("the kernel never maps address zero unasked");
         let pages = Arc::new(Self { start, length });
+        // `fork` would copy all pages that are registered with hardware, and block this process's page faults meanwhile.
+        // SAFETY: the range is the mapping, and a child process only runs another program.
+        unsafe { madvise(pointer, length, Advice::LinuxDontFork) }?;
         let buffer = |at: usize| {
             // SAFETY: `at * size` is within the mapping, which has `buffers * size` bytes.
             let start = unsafe { start.add(at * size) };
@@ -79,6 +116,13 @@ impl Buffer {
     /// What it is a part of; None for the default buffer.
     pub fn pages(&self) -> Option<&Arc<Pages>> {
         self.memory.as_ref().map(|it| &it.pages)
+    }
+
+    /// Maps all its pages for writing now, and keeps them from being swapped out if the process may lock memory.
+    pub fn make_resident(&mut self) {
+        // SAFETY: the range is this buffer's own, and locking does not change it.
+        _ = unsafe { mlock(self.as_mut_ptr().cast(), self.len()) };
+        self.iter_mut().step_by(4096).for_each(|byte| *byte = std::hint::black_box(*byte));
     }
 
     /// Its first byte.
@@ -119,6 +163,19 @@ impl fmt::Debug for Buffer {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_child_process_gets_no_copy() {
+        let buffers = Pages::allocate(1, 4096).unwrap();
+        let address = buffers[0].as_ptr() as usize;
+        let contains = |line: &str| {
+            let bounds = line.split(['-', ' ']).take(2).filter_map(|bound| usize::from_str_radix(bound, 16).ok());
+            matches!(bounds.collect::<Vec<_>>()[..], [start, end] if (start..end).contains(&address))
+        };
+        let maps = std::fs::read_to_string("/proc/self/smaps").unwrap();
+        let flags = maps.lines().skip_while(|line| !contains(line)).find(|line| line.starts_with("VmFlags")).unwrap();
+        assert!(flags.contains(" dc"), "{flags}");
+    }
 
     #[test]
     fn buffers_are_apart_and_outlive_each_other() {

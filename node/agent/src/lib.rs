@@ -36,3 +36,4 @@ pub use state::directory::{is_running, set_machine_id};
 pub use state::memory::remembers_cluster;
 pub use state::system;
 pub use status::{Adapter as AdapterStatus, local_status};
+pub use vhba::keeper::run_keeper;

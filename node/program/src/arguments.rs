@@ -132,6 +132,14 @@ pub enum ServerVerb {
     /// Run the device daemon. The agent starts it and passes the configuration on standard input.
     #[command(hide = true)]
     HoldDisks,
+    /// Hold the device daemon's descriptors for its successor. The daemon starts this.
+    #[command(hide = true)]
+    KeepDescriptors {
+        /// The name of the abstract socket to listen on.
+        socket: String,
+        /// The agent's state directory.
+        state_dir: PathBuf,
+    },
     /// Steer the connections of the calling process's control group. The units of profiles run this when they start.
     #[command(hide = true)]
     Steer {

@@ -86,6 +86,9 @@ pub fn run(version: &'static str) -> ExitCode {
         Command::Server(ServerArguments { command: Some(ServerVerb::HoldDisks), .. }) => {
             exit_code(run_server(Path::new("/dev/stdin"), agent::run_device_daemon))
         }
+        Command::Server(ServerArguments {
+            command: Some(ServerVerb::KeepDescriptors { socket, state_dir }), ..
+        }) => exit_code(agent::run_keeper(&socket, &state_dir).map_err(Into::into)),
         Command::Server(ServerArguments { command: Some(ServerVerb::Steer { records, profile }), .. }) => {
             exit_code(steer(&records, &profile))
         }

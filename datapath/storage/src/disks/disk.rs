@@ -158,6 +158,7 @@ impl<T> Disk<T> {
             awaits_claim: self.gate.is_asking(),
             was_refused: self.gate.has_refused,
             has_key: self.passthrough.reservation.has_key(),
+            label: self.label.expected(),
         }
     }
 

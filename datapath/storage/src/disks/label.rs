@@ -25,20 +25,21 @@ const READS: [Opcode; 4] = [Opcode::READ_6, Opcode::READ_10, Opcode::READ_12, Op
 const WRITES: [Opcode; 4] = [Opcode::WRITE_6, Opcode::WRITE_10, Opcode::WRITE_12, Opcode::WRITE_16];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Label {
-    offset: u64,
-    uuid: [u8; UUID_BYTES],
+pub struct Label {
+    /// Of the UUID on the disk.
+    pub offset: u64,
+    pub uuid: [u8; UUID_BYTES],
 }
 
 impl Label {
     /// Reads the block that has the label.
-    pub fn query(&self, facts: &UnitFacts) -> Command {
+    pub(super) fn query(&self, facts: &UnitFacts) -> Command {
         let lba = self.offset / u64::from(facts.block_length);
         Command::reading(facts.lun, Cdb::read_16(lba, 1), facts.block_length)
     }
 
     /// `block` is the answer to [`Self::query`].
-    pub fn is_missing_from(&self, block: &[u8], facts: &UnitFacts) -> bool {
+    pub(super) fn is_missing_from(&self, block: &[u8], facts: &UnitFacts) -> bool {
         self.differs_from(self.offset - self.offset % u64::from(facts.block_length), block)
     }
 
@@ -90,9 +91,22 @@ pub(super) struct LabelWatch {
     in_flight: u32,
     /// The label that the last identification did not find.
     missing: Option<Label>,
+    /// What [`Self::expected`] was at the last [`Self::take_change`].
+    announced: Option<Label>,
 }
 
 impl LabelWatch {
+    /// For a disk whose client has written through a previous device daemon.
+    pub fn expecting(label: Label) -> Self {
+        Self { known: Some(label), has_written: true, ..Self::default() }
+    }
+
+    /// Whether [`Self::expected`] has changed since the last call.
+    pub fn take_change(&mut self) -> bool {
+        let expected = self.expected();
+        std::mem::replace(&mut self.announced, expected) != expected
+    }
+
     /// The label that an identification must find.
     pub fn expected(&self) -> Option<Label> {
         self.known.filter(|_| self.has_written)

@@ -35,6 +35,7 @@ mod unit;
 mod vhba;
 mod write_gate;
 
+pub use label::Label;
 pub use passthrough::{Completion, ScsiDevice};
 pub use prepared::Requested;
 pub use status::{Counts, DiskState, Outage, Path};

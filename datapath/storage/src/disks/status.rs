@@ -2,6 +2,7 @@ use std::collections::BTreeSet;
 
 use twinrail_proto::domain::Rail;
 
+use super::label::Label;
 use super::prepared::Requested;
 use super::unit::Unit;
 use crate::commands::initiator::Home;
@@ -24,6 +25,8 @@ pub struct DiskState {
     pub was_refused: bool,
     /// An application has registered a key for persistent reservations.
     pub has_key: bool,
+    /// What the volume must contain to be recognised.
+    pub label: Option<Label>,
 }
 
 /// Why a disk's requests wait, although a director serves its vHBA.

@@ -56,8 +56,9 @@ impl Drop for Ending {
 
 impl Thread {
     pub fn new(config: VhbaConfig, shared: Arc<Shared>, changed: Changed) -> io::Result<Self> {
-        let VhbaConfig { initiator, addresses, mask, remembered, poll_permit, scsi_disks } = config;
-        let engine = Engine::new(initiator.timeouts, mask, remembered, scsi_disks, awake_ns());
+        let VhbaConfig { initiator, addresses, mask, remembered, labels, poll_permit, scsi_disks } = config;
+        let mut engine = Engine::new(initiator.timeouts, mask, remembered, scsi_disks, awake_ns());
+        engine.expect_labels(&labels);
         let rails = TcpInitiator::new(Initiator::new(initiator), addresses)?;
         let epoll = Epoll::new()?;
         epoll.add(&rails.fd(), RAILS)?;

@@ -7,6 +7,7 @@ use twinrail_datapath::QosClass;
 use twinrail_proto::domain::{DirectorId, LunRules, Rail, RailAddresses};
 
 use super::inbound::{Inbound, Order};
+use super::label::Label;
 use super::passthrough::ScsiDevice;
 use super::status::{Counts, DiskState, Path};
 use super::thread::Thread;
@@ -28,6 +29,8 @@ pub struct VhbaConfig {
     pub mask: BTreeSet<u16>,
     /// What was served before.
     pub remembered: BTreeMap<u16, Unit>,
+    /// What remembered units must contain, if their clients are still the same.
+    pub labels: BTreeMap<u16, Label>,
     pub poll_permit: PollPermit,
     /// Applications use [`Vhba::scsi_device`], so the vHBA manages its persistent reservations.
     pub scsi_disks: bool,

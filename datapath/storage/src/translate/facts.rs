@@ -41,6 +41,11 @@ pub struct WriteSame {
 }
 
 impl UnitFacts {
+    /// The unit frees blocks, but does not promise that they read as zeros. The loop driver needs that for a discard.
+    pub fn unmaps_without_zeroing(&self) -> bool {
+        self.unmap.is_some() && !self.write_same.is_some_and(|write_same| write_same.unmaps)
+    }
+
     /// What an export of this unit may promise. `multi_conn` is true: a flush covers the whole unit, whoever wrote.
     pub fn export(&self, name: impl Into<String>) -> Export {
         let size = self.blocks.saturating_mul(self.block_length.into());

@@ -46,6 +46,7 @@ pub(super) async fn hold(common: Common, mut channels: Channels) {
             vms: true,
             stand_ins: true,
             lun_rules: true,
+            survives: vhbas.survive(),
         });
     }
 }

@@ -9,7 +9,7 @@ use futures::future::LocalBoxFuture;
 use tokio::io::AsyncWriteExt;
 use tokio::process::{Child, Command};
 use tokio::sync::watch;
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, sleep_until, timeout};
 use twinrail_common::config::ServerConfig;
 use twinrail_common::process::systemd::lasting_name;
 use twinrail_datapath::edge::tap::OpenTaps;
@@ -18,18 +18,20 @@ use twinrail_proto::grpc::internal::v1::{HolderGreeting, HolderOrder, HolderRepo
 
 use super::channels::Channels;
 use super::flush::flush_disks;
+use super::replacement::has_caught_up;
 use super::settings;
-use super::socket::{ANSWERS_WITHIN, Address, Connection};
+use super::socket::{ANSWERS_WITHIN, Address, Connection, greet};
+use super::supervision::Supervisor;
 use crate::application::PermitGuard;
+use crate::vhba::keeper::{end_keeper, keeper_runs};
 use crate::vhba::{self, Common};
 
 /// While a daemon starts, or has not noticed yet that the former agent is gone.
 const TRY_AGAIN: Duration = Duration::from_millis(10);
-/// After the end of a daemon: one that always fails must not keep the machine busy.
+/// The least time between two starts: a daemon that always fails must not keep the machine busy.
 const START_AGAIN: Duration = Duration::from_millis(500);
-
-/// The interval between liveness checks of the device daemon.
-const ASK_EVERY: Duration = Duration::from_secs(2);
+/// How long the last report of a daemon stands while its successor catches up.
+const CATCHES_UP_WITHIN: Duration = Duration::from_secs(3);
 
 /// What a daemon is started with.
 pub struct Launch {
@@ -57,13 +59,14 @@ pub(super) async fn keep(
     channels: &mut Channels,
     mut taps: watch::Receiver<OpenTaps>,
     pending: &watch::Sender<Vec<&'static str>>,
-    hangs: impl Fn(bool),
+    supervisor: &mut Supervisor,
 ) -> io::Result<()> {
     let address = Address::of(&launch.config.state_dir)?;
     let mut starting: Option<Child> = None;
+    let mut next_start = Instant::now();
     loop {
         let greeted = greet(&address).await;
-        hangs(greeted.as_ref().is_err_and(|it| it.kind() != ErrorKind::PermissionDenied));
+        supervisor.note(greeted.as_ref().is_err_and(|it| it.kind() != ErrorKind::PermissionDenied), false);
         let greeted = match greeted {
             Err(error) if error.kind() != ErrorKind::PermissionDenied => {
                 tracing::warn!(%error, "cannot contact the device daemon");
@@ -87,32 +90,37 @@ pub(super) async fn keep(
                     inherited = starting.take().is_none(),
                     "connected to the device daemon"
                 );
-                let Err(error) = tokio::select! {
-                    ended = relay(connection, channels) => ended,
-                    never = watch_over(&address, &hangs) => match never {},
-                };
-                tracing::error!(
-                    %error,
-                    "the device daemon exited and applications have lost their disks; restarting it"
-                );
-                channels.report(HolderReport::default());
-                sleep(START_AGAIN).await;
+                stay_connected(connection, &address, channels, supervisor).await;
             }
             None if !launch.config.vhba.holder => return Ok(()),
             None => match starting.as_mut().map(Child::try_wait).transpose()? {
+                // Disks that wait for a daemon would fail if the agent took its place.
+                Some(Some(status)) if keeper_runs(&address.of_keeper()) => {
+                    tracing::error!(%status, "the device daemon did not start; its disks wait");
+                    supervisor.note_crash();
+                    starting = None;
+                }
                 Some(Some(status)) => {
                     return Err(io::Error::other(format!("the device daemon did not start ({status})")));
                 }
                 Some(None) => sleep(TRY_AGAIN).await,
                 None => {
-                    if common.memory.read_all().is_empty() {
+                    if common.memory.read_all().is_empty() && !keeper_runs(&address.of_keeper()) {
                         tokio::select! {
                             () = wait_for_a_vhba(channels) => {}
                             () = wait_for_a_permit(PermitGuard::new(&launch.config, &common.machine_id)) => {}
                             true = async { taps.wait_for(|it| !it.is_empty()).await.is_ok() } => {}
                         }
                     }
-                    starting = Some(launch.start().await?);
+                    sleep_until(next_start).await;
+                    next_start = Instant::now() + START_AGAIN;
+                    match launch.start().await {
+                        Err(error) if keeper_runs(&address.of_keeper()) => {
+                            tracing::error!(%error, "cannot start the device daemon; its disks wait");
+                            supervisor.note_crash();
+                        }
+                        child => starting = Some(child?),
+                    }
                 }
             },
         }
@@ -124,7 +132,10 @@ pub fn stop_device_daemons() -> LocalBoxFuture<'static, io::Result<Held>> {
     Box::pin(async {
         let mut held = Held::default();
         for address in Address::all()? {
-            let Some((connection, greeting)) = greet(&address).await? else { continue };
+            let Some((connection, greeting)) = greet(&address).await? else {
+                end_keeper(&address.of_keeper());
+                continue;
+            };
             if greeting.busy {
                 return Err(io::Error::new(
                     ErrorKind::ResourceBusy,
@@ -139,20 +150,34 @@ pub fn stop_device_daemons() -> LocalBoxFuture<'static, io::Result<Held>> {
     })
 }
 
-/// Removes the SCSI disks of a daemon that was killed. No agent may be running.
+/// Fails the I/O that waits for a daemon that was killed, and removes its SCSI disks. No agent may be running.
 pub async fn remove_abandoned_disks(config: &ServerConfig, machine_id: &str) {
     if let Ok(address) = Address::of(&config.state_dir)
         && let Ok(None) = greet(&address).await
     {
+        end_keeper(&address.of_keeper());
         vhba::remove_abandoned_disks(machine_id);
     }
 }
 
-/// Notes whether the daemon answers. One that has its agent says that it is busy.
-async fn watch_over(address: &Address, hangs: impl Fn(bool)) -> Infallible {
-    loop {
-        sleep(ASK_EVERY).await;
-        hangs(greet(address).await.is_err());
+/// Returns when the daemon has ended or was killed.
+async fn stay_connected(
+    connection: Connection,
+    address: &Address,
+    channels: &mut Channels,
+    supervisor: &mut Supervisor,
+) {
+    let pid = connection.peer();
+    tokio::select! {
+        Err(error) = relay(connection, channels) => {
+            tracing::error!(%error, "the device daemon exited; restarting it");
+            supervisor.note_crash();
+        }
+        () = supervisor.supervise(address, pid) => {}
+    }
+    if !supervisor.devices_are_kept(address) {
+        tracing::error!("applications have lost the disks of the device daemon");
+        channels.report(HolderReport::default());
     }
 }
 
@@ -220,18 +245,6 @@ impl Launch {
     }
 }
 
-/// None: no daemon runs, or it is just ending.
-async fn greet(address: &Address) -> io::Result<Option<(Connection, HolderGreeting)>> {
-    let Some(mut connection) = address.connect().await?.map(Connection::new) else { return Ok(None) };
-    let silent = |_| {
-        io::Error::new(
-            ErrorKind::TimedOut,
-            "the device daemon `twinrail-disks` does not answer; check whether it is suspended",
-        )
-    };
-    Ok(timeout(ANSWERS_WITHIN, connection.receive()).await.map_err(silent)?.ok().map(|greeting| (connection, greeting)))
-}
-
 /// Flushes and closes the disks. Returns what could not be flushed. `report`: the first one, if it was read already.
 async fn stop(mut connection: Connection, report: Option<HolderReport>) -> Vec<String> {
     let unflushed = flush_disks(&mut connection, report).await;
@@ -258,10 +271,24 @@ async fn wait_for_a_permit(guard: PermitGuard) {
 
 async fn relay(mut connection: Connection, channels: &mut Channels) -> io::Result<Infallible> {
     channels.orders.mark_changed();
+    let mut predecessor = Some(channels.reports.borrow().clone()).filter(|report| report.survives);
+    let mut withheld = None;
+    let deadline = Instant::now() + CATCHES_UP_WITHIN;
     loop {
         tokio::select! {
             biased;
-            report = connection.receive() => channels.report(report?),
+            report = connection.receive() => {
+                let report = report?;
+                predecessor.take_if(|predecessor| has_caught_up(&report, predecessor));
+                match predecessor {
+                    Some(_) => withheld = Some(report),
+                    None => channels.report(report),
+                }
+            }
+            () = sleep_until(deadline), if predecessor.is_some() => {
+                predecessor = None;
+                channels.report(withheld.take().unwrap_or_default());
+            }
             order = channels.next_order() => connection.send(&order).await?,
         }
     }

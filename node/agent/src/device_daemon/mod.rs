@@ -12,6 +12,8 @@
 //! * **It kills a protected service whose permit has ended**, in case the agent hangs.
 //! * **It runs only where there are vHBAs, TAP devices or permits.** The agent starts it for the first one, and it ends
 //!   when it has neither one of them nor an agent.
+//! * **It can be killed.** Its loop devices wait in the [keeper](crate::vhba::keeper) for the next daemon. That is also
+//!   how the agent replaces one that hangs or is outdated.
 //! * Where no second process is wanted or can be had, `hold` runs in the agent.
 
 mod channels;
@@ -20,12 +22,13 @@ mod hold;
 mod link;
 mod order;
 mod process;
+mod replacement;
 mod settings;
 mod socket;
+mod supervision;
 mod taps;
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 
 use tokio::sync::{Notify, watch};
 use tokio::task::JoinSet;
@@ -34,14 +37,24 @@ use twinrail_proto::domain::{Name, Rail, RailAddresses};
 use twinrail_proto::grpc::internal::v1::{HolderOrder, HolderReport, device_report};
 
 use super::vhba::Common;
+use super::vhba::keeper::end_keeper;
 use channels::Channels;
 pub use link::{Launch, remove_abandoned_disks, stop_device_daemons};
 pub use order::{Order, Wanted};
 pub use process::run_device_daemon;
+use replacement::Condition;
 use socket::Address;
+use supervision::Supervisor;
 
 const HANGS: &str =
     "the server's device daemon `twinrail-disks` does not answer; resume it if it is suspended, otherwise kill it";
+
+const CRASHES: &str =
+    "the server's device daemon `twinrail-disks` ends repeatedly, and disk I/O waits each time; see the agent's log";
+
+const NOT_REPLACED: &str = "the server's device daemon `twinrail-disks` still runs the previous program. It is replaced \
+                            when each vHBA has a director, unless the server has SCSI disks, virtual machines or NBD \
+                            clients. In that case, reboot the server when you can";
 
 const OUTDATED: &str = "the server's device daemon `twinrail-disks` is from an earlier release. It does not encrypt disk \
                         data, enforce permits, or protect disks without a mount from other writers and volumes. Reboot \
@@ -55,7 +68,7 @@ pub struct DeviceDaemon {
     orders: watch::Sender<HolderOrder>,
     reports: watch::Receiver<HolderReport>,
     taps: watch::Sender<OpenTaps>,
-    hangs: Arc<AtomicBool>,
+    condition: watch::Receiver<Condition>,
     /// The names of the settings that the daemon lacks.
     pending: watch::Receiver<Vec<&'static str>>,
     _tasks: JoinSet<()>,
@@ -65,7 +78,7 @@ impl DeviceDaemon {
     /// `launch`: None if the vHBAs stay in this process. `news` is told of each new report.
     pub async fn start(common: Common, launch: Option<Launch>, news: Arc<Notify>) -> Self {
         let ((orders, ordered), (reported, reports)) = (watch::channel(<_>::default()), watch::channel(<_>::default()));
-        let (taps, hangs, mut tasks) = (watch::Sender::default(), Arc::<AtomicBool>::default(), JoinSet::new());
+        let (taps, mut tasks) = (watch::Sender::default(), JoinSet::new());
         if let Some(address) = launch.as_ref().and_then(|it| Address::of(&it.config.state_dir).ok()) {
             match taps::inherit(&address.of_taps()).await {
                 Ok(inherited) => _ = taps.send_replace(inherited),
@@ -76,18 +89,22 @@ impl DeviceDaemon {
             tasks.spawn(taps::share(address.of_taps(), taps.subscribe()));
         }
         let (polls, rails) = (common.settings.poll, common.rails);
-        let note = note(Arc::clone(&hangs), Arc::clone(&news));
         let (mut channels, wanted) = (Channels { orders: ordered, reports: reported, news }, taps.subscribe());
         let (pending_sender, pending) = watch::channel(Vec::new());
+        let (observed, condition) = watch::channel(Condition::default());
+        let mut supervisor = Supervisor::new(&channels, observed);
         tasks.spawn(async move {
-            if let Some(launch) = launch
-                && let Err(error) = link::keep(&launch, &common, &mut channels, wanted, &pending_sender, note).await
-            {
-                tracing::warn!(%error, "running without a device daemon: disks will be removed when this agent exits");
+            if let Some(launch) = launch {
+                let kept = link::keep(&launch, &common, &mut channels, wanted, &pending_sender, &mut supervisor).await;
+                if let Err(error) = kept {
+                    tracing::warn!(%error, "running without a device daemon: disks will be removed when this agent exits");
+                }
+                supervisor.retire();
+                _ = Address::of(&launch.config.state_dir).map(|address| end_keeper(&address.of_keeper()));
             }
             hold::hold(common, channels).await;
         });
-        Self { polls, rails, orders, reports, taps, hangs, pending, _tasks: tasks }
+        Self { polls, rails, orders, reports, taps, condition, pending, _tasks: tasks }
     }
 
     /// They begin with those that the daemon had.
@@ -139,7 +156,9 @@ impl DeviceDaemon {
     /// A daemon outlives the upgrade of its agent. Only one of this release sets `lun_rules`.
     pub fn outdated(&self) -> Option<String> {
         let report = self.reports.borrow();
-        (!report.lun_rules && !report.vhbas.is_empty()).then(|| OUTDATED.to_owned())
+        let text =
+            if report.lun_rules { self.condition.borrow().is_outdated.then_some(NOT_REPLACED)? } else { OUTDATED };
+        (!report.vhbas.is_empty()).then(|| text.to_owned())
     }
 
     pub fn pending_settings(&self) -> Option<String> {
@@ -148,15 +167,7 @@ impl DeviceDaemon {
     }
 
     pub fn problem(&self) -> Option<String> {
-        self.hangs.load(Ordering::Relaxed).then(|| HANGS.to_owned())
-    }
-}
-
-fn note(hangs: Arc<AtomicBool>, news: Arc<Notify>) -> impl Fn(bool) {
-    move |now| {
-        if hangs.swap(now, Ordering::Relaxed) != now {
-            tracing::warn!("the device daemon {}", if now { "does not answer" } else { "answers again" });
-            news.notify_one();
-        }
+        let Condition { hangs, keeps_crashing, .. } = *self.condition.borrow();
+        hangs.then_some(HANGS).or(keeps_crashing.then_some(CRASHES)).map(str::to_owned)
     }
 }

@@ -10,7 +10,7 @@ use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::watch;
 use tokio::time::timeout;
 use twinrail_common::config::ServerConfig;
-use twinrail_common::process::signals;
+use twinrail_common::process::{signals, systemd};
 use twinrail_datapath::edge::tap::OpenTaps;
 use twinrail_proto::grpc::internal::v1::{HolderGreeting, HolderOrder, HolderReport};
 
@@ -22,6 +22,7 @@ use crate::AgentError;
 use crate::application::PermitGuard;
 use crate::state::directory::machine_id;
 use crate::vhba::Common;
+use crate::vhba::keeper::{Home, Keeper};
 
 /// As `ps` shows it.
 const NAME: &str = "twinrail-disks";
@@ -45,9 +46,8 @@ pub fn run_device_daemon(config: ServerConfig, text: String) -> LocalBoxFuture<'
         avoid_oom_killer(&config);
         // The kernel sends SIGHUP to a stopped process whose agent dies.
         let _hangup = signal(SignalKind::hangup()).map_err(AgentError::DeviceDaemon)?;
-        let common = Common::open(&config, machine_id(&config.state_dir)?)?;
-        let listen = |it: Address| Ok((it.listen()?, it.of_taps().listen()?));
-        let (listener, for_taps) = Address::of(&config.state_dir).and_then(listen).map_err(AgentError::DeviceDaemon)?;
+        let mut common = Common::open(&config, machine_id(&config.state_dir)?)?;
+        let (listener, for_taps) = take_place(&config, &mut common).map_err(AgentError::DeviceDaemon)?;
         let (stored, taps) = watch::channel(OpenTaps::new());
         let ((orders, ordered), (reported, reports)) = (watch::channel(<_>::default()), watch::channel(<_>::default()));
         let machine_id = common.machine_id.clone();
@@ -69,7 +69,18 @@ pub fn run_device_daemon(config: ServerConfig, text: String) -> LocalBoxFuture<'
     })
 }
 
-/// Killing this process would free little memory, and would discard every dirty page of its disks.
+/// Returns the sockets for orders and for TAP devices. Having them proves that no other daemon uses the keeper.
+fn take_place(config: &ServerConfig, common: &mut Common) -> io::Result<(UnixListener, UnixListener)> {
+    let address = Address::of(&config.state_dir)?;
+    let listeners = (address.listen()?, address.of_taps().listen()?);
+    // A diskless server resets itself when its root disk fails.
+    if !systemd::serves_root_disk() {
+        common.keeper = Keeper::open(Home { socket: address.of_keeper(), state_dir: config.state_dir.clone() })?;
+    }
+    Ok(listeners)
+}
+
+/// Killing this process or its keeper would free little memory, and could discard every dirty page of its disks.
 fn avoid_oom_killer(config: &ServerConfig) {
     if let Err(error) = std::fs::write("/proc/self/oom_score_adj", "-1000")
         && config.vhba.has_block_devices()

@@ -9,8 +9,11 @@ use std::time::Duration;
 
 use bytes::{Buf, BytesMut};
 use prost::Message;
+use rustix::process::Pid;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{UnixListener, UnixStream};
+use tokio::time::timeout;
+use twinrail_proto::grpc::internal::v1::HolderGreeting;
 
 /// A daemon that takes longer hangs.
 pub(super) const ANSWERS_WITHIN: Duration = Duration::from_secs(5);
@@ -19,6 +22,7 @@ const ACCEPT_AGAIN: Duration = Duration::from_millis(50);
 
 const PREFIX: &str = "twr_disks:";
 const PREFIX_OF_TAPS: &str = "twr_taps:";
+const PREFIX_OF_KEEPER: &str = "twr_keep:";
 /// How much of the end of the state directory's path is used. The kernel's limit is 107 bytes.
 const LONGEST_PATH: usize = 96;
 /// A longer message ends the connection. The report of a thousand LUNs has a fiftieth of it.
@@ -44,15 +48,21 @@ impl Address {
         Self(self.0.replacen(PREFIX, PREFIX_OF_TAPS, 1))
     }
 
-    /// Of all daemons in this network namespace.
+    /// The name of the same daemon's [keeper](crate::vhba::keeper).
+    pub fn of_keeper(&self) -> String {
+        self.0.replacen(PREFIX, PREFIX_OF_KEEPER, 1)
+    }
+
+    /// Of all daemons in this network namespace, including those of which only the keeper is left.
     pub fn all() -> io::Result<Vec<Self>> {
         let sockets = std::fs::read("/proc/thread-self/net/unix")?;
         let sockets = String::from_utf8_lossy(&sockets);
         let names = sockets.lines().filter_map(|it| it.split_once(" @")).map(|it| it.1);
-        let mut ours: Vec<&str> = names.filter(|it| it.starts_with(PREFIX)).collect();
+        let mut ours: Vec<&str> =
+            names.filter_map(|name| name.strip_prefix(PREFIX).or(name.strip_prefix(PREFIX_OF_KEEPER))).collect();
         ours.sort_unstable();
         ours.dedup();
-        Ok(ours.into_iter().map(|it| Self(it.to_owned())).collect())
+        Ok(ours.into_iter().map(|path| Self(format!("{PREFIX}{path}"))).collect())
     }
 
     pub fn listen(&self) -> io::Result<UnixListener> {
@@ -66,6 +76,18 @@ impl Address {
             stream => of_own_user(stream?).map(Some),
         }
     }
+}
+
+/// None: no daemon runs, or it is just ending.
+pub(super) async fn greet(address: &Address) -> io::Result<Option<(Connection, HolderGreeting)>> {
+    let Some(mut connection) = address.connect().await?.map(Connection::new) else { return Ok(None) };
+    let silent = |_| {
+        io::Error::new(
+            ErrorKind::TimedOut,
+            "the device daemon `twinrail-disks` does not answer; check whether it is suspended",
+        )
+    };
+    Ok(timeout(ANSWERS_WITHIN, connection.receive()).await.map_err(silent)?.ok().map(|greeting| (connection, greeting)))
 }
 
 /// Passes over other users.
@@ -91,6 +113,11 @@ fn of_own_user(stream: UnixStream) -> io::Result<UnixStream> {
 impl Connection {
     pub fn new(stream: UnixStream) -> Self {
         Self { stream, received: BytesMut::new() }
+    }
+
+    /// None: the peer is in another PID namespace.
+    pub fn peer(&self) -> Option<Pid> {
+        Pid::from_raw(self.stream.peer_cred().ok()?.pid()?)
     }
 
     pub async fn send(&mut self, message: &impl Message) -> io::Result<()> {

@@ -17,8 +17,6 @@ pub async fn stop_applications(config: &ServerConfig) -> Result<Vec<String>, Age
     }
     let _lock = lock(&config.state_dir, LINGERS).await?;
     let machine_id = machine_id(&config.state_dir)?;
-    if config.vhba.scsi_disks {
-        remove_abandoned_disks(config, &machine_id).await;
-    }
+    remove_abandoned_disks(config, &machine_id).await;
     Ok(stop_all(config, &machine_id).await)
 }

@@ -5,6 +5,7 @@ use twinrail_proto::rail::ClusterTag;
 use twinrail_storage::commands::rdma::DataPorts;
 
 use super::LunMemory;
+use super::keeper::Keeper;
 use crate::AgentError;
 
 /// What all vHBAs of this server share.
@@ -19,6 +20,7 @@ pub struct Common {
     pub data: DataPorts,
     pub settings: VhbaSettings,
     pub memory: LunMemory,
+    pub keeper: Keeper,
 }
 
 impl Common {
@@ -33,6 +35,7 @@ impl Common {
             kinds,
             settings: config.vhba.clone(),
             memory: LunMemory::open(&config.state_dir)?,
+            keeper: Keeper::default(),
         })
     }
 }

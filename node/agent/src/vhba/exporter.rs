@@ -14,7 +14,7 @@ use twinrail_storage::disks::{DiskState, Vhba};
 use super::exports::{Access, Exports, Place};
 use super::memory::Remembered;
 use super::needs::{self, MountedLuns};
-use super::nodes::Nodes;
+use super::nodes::{self, Nodes};
 use super::{Assigned, Common, paths, stale_guests};
 
 /// How soon what did not work is tried again, and how often the pins of device nodes are checked.
@@ -103,11 +103,12 @@ struct Thread {
 }
 
 impl Exporter {
+    /// `nodes`: those that were adopted.
     pub fn start(
         adapter: AdapterId,
         assigned: Assigned,
         common: &Arc<Common>,
-        vhba: Arc<Vhba>,
+        (vhba, nodes): (Arc<Vhba>, Option<Nodes>),
         bell: Bell,
         news: Arc<Notify>,
     ) -> std::io::Result<Self> {
@@ -122,7 +123,7 @@ impl Exporter {
             vhba,
             mask,
             exports: Exports::default(),
-            nodes: None,
+            nodes,
             written: None,
             problem: String::new(),
             shared: Arc::clone(&shared),
@@ -191,7 +192,7 @@ impl Thread {
         // Whether a remembered vHBA is a virtual machine's is known only with its home, which confirms the disks.
         let is_confirmed = disks.values().any(|it| it.confirmed);
         if self.nodes.is_none() && is_confirmed && assigned.has_device_nodes(self.common.settings.has_block_devices()) {
-            self.nodes = Some(Nodes::new(&self.common, self.adapter, &self.folder));
+            self.nodes = Some(Nodes::new(&self.common, nodes::owner(&self.common, self.adapter, &assigned)));
         }
         self.exports.follow(&disks, &self.vhba, &self.folder, &self.access());
         if let Some(user) = assigned.vm_user {

@@ -41,10 +41,9 @@ pub fn resize(device: &Path, file: &Path) -> Result<(), LoopError> {
     run("losetup", &["--set-capacity"], Some(device)).map(drop)
 }
 
-/// Compares only the file's name, which is unique: its directory depends on the mount namespace.
 pub fn is_attached(device: &Path, file: &Path) -> bool {
     let backing = device.file_name().and_then(|it| stack::backing_file(&it.to_string_lossy()));
-    backing.is_some_and(|it| Path::new(it.trim_end_matches(" (deleted)")).file_name() == file.file_name())
+    backing.is_some_and(|backing| file.ends_with(file_name(&backing)))
 }
 
 /// One that is in use goes as soon as it is not.
@@ -52,16 +51,18 @@ pub fn detach(device: &Path) -> Result<(), LoopError> {
     run("losetup", &["--detach"], Some(device)).map(drop)
 }
 
-/// Detaches the loop devices, and unmounts the file systems, that a former process of this machine left: those of files
-/// and mounts whose names begin with `ours`.
-pub fn clear(ours: &str) -> Result<(), LoopError> {
-    let list = run("losetup", &["--list", "--noheadings", "--raw", "--output", "NAME,BACK-FILE"], None)?;
-    for device in devices_of(&list, ours) {
-        tracing::info!(device, "detaching a loop device left by a previous agent");
-        detach(Path::new(device))?;
+/// Detaches the loop devices, and unmounts the file systems, that a former process of this machine left. `is_left` gets
+/// the name of each device's file, and the source of each mount.
+pub fn clear(is_left: impl Fn(&str) -> bool) -> Result<(), LoopError> {
+    // `losetup --list` would ask each file's server, and wait for one that is being replaced.
+    for name in stack::entries(Path::new("/sys/block")) {
+        if stack::backing_file(&name).is_some_and(|file| is_left(file_name(&file))) {
+            tracing::info!(device = name, "detaching a loop device left by a previous agent");
+            detach(&Path::new("/dev").join(name))?;
+        }
     }
     let mounts = std::fs::read_to_string("/proc/self/mountinfo").unwrap_or_default();
-    for folder in mounts_of(&mounts, ours) {
+    for folder in mounts_of(&mounts, is_left) {
         tracing::info!(folder, "unmounting a FUSE file system left by a previous agent");
         unmount(Path::new(folder))?;
     }
@@ -73,20 +74,18 @@ pub fn unmount(folder: &Path) -> Result<(), LoopError> {
     run("umount", &["--lazy"], Some(folder)).map(drop)
 }
 
-/// Parses `losetup`'s list. The backing file's directory is unreliable, because its mount may be gone.
-fn devices_of<'a>(list: &'a str, ours: &str) -> Vec<&'a str> {
-    let lines = list.lines().filter_map(|it| it.split_once(' '));
-    let is_ours = |file: &str| file.rsplit('/').next().is_some_and(|it| it.starts_with(ours));
-    lines.filter(|(_, file)| is_ours(file)).map(|(device, _)| device).collect()
+/// A backing file's name is unique. Its directory depends on the mount namespace, and its mount may be gone.
+fn file_name(backing_file: &str) -> &str {
+    backing_file.trim_end_matches(" (deleted)").rsplit('/').next().unwrap_or_default()
 }
 
 /// Of `/proc/self/mountinfo` (proc(5)): the mount point is the fifth field; after a dash come type and source.
-fn mounts_of<'a>(mounts: &'a str, ours: &str) -> Vec<&'a str> {
+fn mounts_of<'a>(mounts: &'a str, is_left: impl Fn(&str) -> bool) -> Vec<&'a str> {
     let mount = |line: &'a str| {
         let (mount, system) = line.split_once(" - ")?;
         let mut system = system.split(' ');
         let (kind, source) = (system.next()?, system.next()?);
-        (kind == "fuse" && source.starts_with(ours)).then(|| mount.split(' ').nth(4)).flatten()
+        (kind == "fuse" && is_left(source)).then(|| mount.split(' ').nth(4)).flatten()
     };
     mounts.lines().filter_map(mount).collect()
 }
@@ -107,13 +106,12 @@ mod tests {
 
     #[test]
     fn only_ours_are_found() {
-        let list = "/dev/loop0 /var/disk.img\n/dev/loop1 /run/twinrail/a/b/disks/twinrail-1-7-lun0\n\
-                    /dev/loop2 /twinrail-1-8-lun3 (deleted)\n/dev/loop3 /x/twinrail-2-7-lun0\n/dev/loop4 \n";
-        assert_eq!(devices_of(list, "twinrail-1-"), ["/dev/loop1", "/dev/loop2"]);
+        assert_eq!(file_name("/run/twinrail/a/b/disks/twinrail-1-7-lun0"), "twinrail-1-7-lun0");
+        assert_eq!(file_name("/twinrail-1-8-lun3 (deleted)"), "twinrail-1-8-lun3");
         let mounts = "36 35 98:0 / /mnt rw,noatime - ext4 /dev/root rw\n\
                       40 35 0:50 / /run/twinrail/a/b/disks rw,nosuid - fuse twinrail-1-7 rw,user_id=0\n\
                       41 35 0:51 / /run/other rw - fuse twinrail-2-7 rw\n\
                       42 35 0:52 / /run/shared rw shared:3 - fuse sshfs rw\n";
-        assert_eq!(mounts_of(mounts, "twinrail-1-"), ["/run/twinrail/a/b/disks"]);
+        assert_eq!(mounts_of(mounts, |source| source.starts_with("twinrail-1-")), ["/run/twinrail/a/b/disks"]);
     }
 }

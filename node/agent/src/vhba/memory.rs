@@ -42,7 +42,7 @@ struct Stored {
 
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-struct StoredUnit {
+pub(super) struct StoredUnit {
     identity: String,
     product: String,
     /// As [`Lun`] writes itself.
@@ -111,7 +111,7 @@ pub fn describe(unit: &Unit) -> String {
 
 /// Like remembered units, these get no command until the array has confirmed their identity.
 pub fn described(luns: &BTreeMap<u32, String>) -> BTreeMap<u16, Unit> {
-    let unit = |text| serde_json::from_str::<StoredUnit>(text).ok()?.into_unit();
+    let unit = |text| serde_json::from_str::<StoredUnit>(text).ok()?.to_unit();
     luns.iter().filter_map(|(&lun, text)| lun.try_into().ok().zip(unit(text))).collect()
 }
 
@@ -127,7 +127,7 @@ fn read(path: &Path) -> Option<Remembered> {
     let stored: Stored =
         stored.map_err(|error| tracing::warn!(?path, %error, "cannot parse a vHBA's saved LUN list")).ok()?;
     let Stored { profile, name, mask, bound_since, luns } = stored;
-    let units = luns.into_iter().filter_map(|(lun, unit)| Some((lun, unit.into_unit()?))).collect();
+    let units = luns.into_iter().filter_map(|(lun, unit)| Some((lun, unit.to_unit()?))).collect();
     Some(Remembered {
         assigned: Assigned {
             profile,
@@ -181,7 +181,7 @@ impl From<&Unit> for StoredUnit {
 
 impl StoredUnit {
     /// None: the file was changed by hand, or its disk lies.
-    fn into_unit(self) -> Option<Unit> {
+    pub fn to_unit(&self) -> Option<Unit> {
         let blocks = self.block_length;
         let sound = blocks.is_power_of_two() && (512..=1 << 16).contains(&blocks) && self.largest_transfer > 0;
         let fits = self.blocks.checked_mul(blocks.into()).is_some();
@@ -205,10 +205,10 @@ impl StoredUnit {
         };
         Some(Unit {
             facts,
-            identity: self.identity,
+            identity: self.identity.clone(),
             serial: String::new(),
             fingerprint: String::new(),
-            product: self.product,
+            product: self.product.clone(),
         })
     }
 }

@@ -9,6 +9,8 @@
 //! * Exports are there from the start on, as they were before ([`memory`]); their I/O waits for a home.
 //! * A vHBA that is no longer assigned finishes its work, then its exports go, then [`Vhbas::profiles`] lacks its
 //!   profile. Only then is a release acknowledged.
+//! * Loop devices are adopted from a daemon that was killed ([`inheritance`]). Each vHBA is a new incarnation to its
+//!   home, which first ends the predecessor's commands, and each volume is identified again.
 //! * When they are dropped, device nodes are flushed, exports go and the memory of them stays.
 
 mod assigned;
@@ -17,6 +19,8 @@ mod common;
 mod exporter;
 mod exports;
 mod files;
+mod inheritance;
+pub mod keeper;
 mod loops;
 mod memory;
 mod needs;
@@ -31,7 +35,7 @@ mod stale_guests;
 mod tests;
 pub mod usage;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -53,9 +57,11 @@ use twinrail_storage::polling::PollPermit;
 pub use assigned::Assigned;
 pub use common::Common;
 use exporter::Exporter;
+use inheritance::Inheritance;
 pub use memory::LunMemory;
 use memory::Remembered;
 pub use needs::MountedLuns;
+use nodes::Nodes;
 pub use procfs::{is_mount_point, mount_options, users_of};
 pub use stack::{backing_file, disk_sequence, remaining_stack, stack};
 
@@ -106,13 +112,16 @@ impl Vhbas {
     /// Begins with those that are remembered. `news` is told when there is something new to report.
     pub fn start(common: Common, news: Arc<Notify>) -> Self {
         let remembered = common.memory.read_all();
-        let folders = || remembered.values().map(|it| it.assigned.folder(&common.settings.run_dir));
-        let had_nodes = folders().filter(|it| nodes::clear(it)).count() > 0;
-        if (common.settings.device_nodes || had_nodes)
-            && let Err(error) = loops::clear(&nodes::prefix(&common.machine_id))
-        {
-            tracing::warn!(%error, "cannot remove the device nodes left by a previous agent");
+        let mut inherited = Inheritance::by_owner(common.keeper.inherit());
+        let mut has_leftovers = !inherited.is_empty();
+        let mut starts = Vec::new();
+        for (adapter, remembered) in remembered {
+            let owner = nodes::owner(&common, adapter, &remembered.assigned);
+            let inheritance = inherited.remove(&owner);
+            has_leftovers |= inheritance.is_none() && nodes::clear(&owner.folder);
+            starts.push((adapter, remembered, inheritance));
         }
+        drop(inherited);
         remove_abandoned_disks(&common.machine_id);
         let mut vhbas = Self {
             rails: common.rails,
@@ -125,11 +134,24 @@ impl Vhbas {
             running: BTreeMap::new(),
             news,
         };
-        for (adapter, remembered) in remembered {
+        let mut adopted = BTreeSet::new();
+        for (adapter, remembered, inheritance) in starts {
             vhbas.wanted.insert(adapter, (remembered.assigned.clone(), Way::default()));
-            vhbas.begin(adapter, remembered);
+            adopted.extend(vhbas.begin(adapter, remembered, inheritance));
+        }
+        // No new device can exist yet, because no vHBA has a home.
+        let prefix = nodes::prefix(&vhbas.common.machine_id);
+        if (vhbas.common.settings.device_nodes || has_leftovers)
+            && let Err(error) = loops::clear(|name| name.starts_with(&prefix) && !adopted.contains(name))
+        {
+            tracing::warn!(%error, "cannot remove the device nodes left by a previous agent");
         }
         vhbas
+    }
+
+    /// Whether all block devices would wait for a successor if this process were killed now.
+    pub fn survive(&self) -> bool {
+        !self.common.settings.scsi_disks && self.common.keeper.holds_all()
     }
 
     pub fn allow_polling(&self, allowed: bool) {
@@ -200,7 +222,7 @@ impl Vhbas {
             // A prepared vHBA cannot ask the array, so it waits for the description of its LUNs.
             match way.source_luns.as_ref().map(memory::described) {
                 Some(units) if units.is_empty() => {}
-                units => self.begin(adapter, Remembered { assigned, units: units.unwrap_or_default() }),
+                units => _ = self.begin(adapter, Remembered { assigned, units: units.unwrap_or_default() }, None),
             }
         }
     }
@@ -212,8 +234,10 @@ impl Vhbas {
         })
     }
 
-    fn begin(&mut self, adapter: AdapterId, remembered: Remembered) {
-        let Remembered { assigned, units } = remembered;
+    /// Returns the [names](Nodes::names) of what it has adopted.
+    fn begin(&mut self, adapter: AdapterId, remembered: Remembered, inheritance: Option<Inheritance>) -> Vec<String> {
+        let Remembered { assigned, mut units } = remembered;
+        units.extend(inheritance.iter().flat_map(Inheritance::units));
         let initiator = InitiatorConfig {
             cluster: self.common.cluster,
             server: self.common.server.clone(),
@@ -234,11 +258,12 @@ impl Vhbas {
             addresses,
             mask: assigned.mask.clone(),
             remembered: units,
+            labels: inheritance.as_ref().map(Inheritance::labels).unwrap_or_default(),
             poll_permit: self.poll_permit.clone(),
             scsi_disks: self.common.settings.scsi_disks,
         };
-        match self.try_begin(adapter, &assigned, config) {
-            Ok((vhba, exporter)) => {
+        match self.try_begin(adapter, &assigned, config, inheritance) {
+            Ok((vhba, exporter, adopted)) => {
                 tracing::info!(adapter = adapter.0, profile = %assigned.profile, vhba = %assigned.name, "vHBA started");
                 vhba.set_rules(assigned.lun_rules.clone());
                 let way = Way { up: [true; 2], ..Way::default() };
@@ -247,8 +272,12 @@ impl Vhbas {
                     running.adopt(assigned, way.clone(), &self.common.settings);
                 }
                 self.running.insert(adapter, running);
+                adopted
             }
-            Err(error) => tracing::error!(adapter = adapter.0, %error, "cannot start a vHBA"),
+            Err(error) => {
+                tracing::error!(adapter = adapter.0, %error, "cannot start a vHBA");
+                Vec::new()
+            }
         }
     }
 
@@ -257,13 +286,20 @@ impl Vhbas {
         adapter: AdapterId,
         assigned: &Assigned,
         config: VhbaConfig,
-    ) -> std::io::Result<(Arc<Vhba>, Exporter)> {
+        inheritance: Option<Inheritance>,
+    ) -> std::io::Result<(Arc<Vhba>, Exporter, Vec<String>)> {
         let bell = exporter::Bell::default();
         let rings = bell.clone();
         let vhba = Arc::new(Vhba::start(config, Box::new(move || rings.look()))?);
-        let exporter =
-            Exporter::start(adapter, assigned.clone(), &self.common, Arc::clone(&vhba), bell, Arc::clone(&self.news))?;
-        Ok((vhba, exporter))
+        let nodes = inheritance.map(|inheritance| {
+            let mut nodes = Nodes::new(&self.common, nodes::owner(&self.common, adapter, assigned));
+            nodes.adopt(inheritance, &vhba);
+            nodes
+        });
+        let adopted = nodes.iter().flat_map(Nodes::names).collect();
+        let disks = (Arc::clone(&vhba), nodes);
+        let exporter = Exporter::start(adapter, assigned.clone(), &self.common, disks, bell, Arc::clone(&self.news))?;
+        Ok((vhba, exporter, adopted))
     }
 }
 

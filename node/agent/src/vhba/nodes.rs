@@ -7,23 +7,28 @@
 //! A link beside the sockets has the same name each time: `FOLDER/lunM` to `/dev/loopN`. The link exists only while the
 //! device is pinned ([`super::pin`]), so it never leads to another disk. A device is flushed before it is removed.
 //!
-//! Names of files and mounts carry this machine's id, so that exactly the leftovers of a killed agent are found.
+//! Loop devices outlive the process through the [keeper](super::keeper). Names of files and mounts carry this machine's
+//! ID, so that exactly the leftovers which nobody has adopted are found.
 
 use std::collections::BTreeMap;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::time::{Duration, Instant};
 
 use twinrail_proto::domain::AdapterId;
 use twinrail_storage::disks::{DiskState, Unit, Vhba};
+use twinrail_storage::fuse::DiskFile;
 use twinrail_storage::tcmu::ScsiDisk;
 
 use super::closes::Closes;
-use super::files::{DiskFile, Files};
+use super::files::{FileId, Files};
+use super::inheritance::{Inheritance, LoopDevice, Owner, Record, Volume};
+use super::keeper::{Keeper, Kept};
 use super::pin::Pin;
 use super::procfs::is_mount_point;
-use super::{Common, FLUSH_WITHOUT_DIRECTOR, loops, usage};
+use super::{Assigned, Common, FLUSH_WITHOUT_DIRECTOR, loops, usage};
 
 /// How often a flush checks whether a director still serves the vHBA.
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);
@@ -39,16 +44,26 @@ pub fn prefix(machine_id: &str) -> String {
     format!("twinrail-{machine_id}-")
 }
 
+pub fn owner(common: &Common, adapter: AdapterId, assigned: &Assigned) -> Owner {
+    Owner {
+        name: format!("{}{}", prefix(&common.machine_id), adapter.0),
+        folder: assigned.folder(&common.settings.run_dir),
+        bound_since: assigned.bound_since,
+    }
+}
+
 struct Node {
     generation: u64,
     size: u64,
     read_only: bool,
     device: PathBuf,
     driver: Driver,
+    /// The record of a loop device for the next daemon.
+    kept: Option<Kept>,
 }
 
 enum Driver {
-    Loop { file: PathBuf, pin: Pin },
+    Loop { file: PathBuf, inode: u64, pin: Pin },
     Scsi(ScsiDisk),
 }
 
@@ -62,12 +77,10 @@ impl Node {
 }
 
 pub struct Nodes {
-    /// Of names, with the adapter.
-    prefix: String,
-    /// Of the vHBA.
-    folder: PathBuf,
+    owner: Owner,
+    keeper: Keeper,
     scsi_disks: bool,
-    files: Option<Files>,
+    files: Files,
     closes: Option<Closes>,
     devices: BTreeMap<u16, Node>,
     /// Why a LUN has no device node.
@@ -75,26 +88,59 @@ pub struct Nodes {
 }
 
 impl Nodes {
-    pub fn new(Common { machine_id, settings, .. }: &Common, adapter: AdapterId, folder: &Path) -> Self {
-        let prefix = format!("{}{}", prefix(machine_id), adapter.0);
-        let (devices, problems) = (BTreeMap::new(), BTreeMap::new());
+    pub fn new(common: &Common, owner: Owner) -> Self {
         Self {
-            prefix,
-            scsi_disks: settings.scsi_disks,
-            folder: folder.to_owned(),
-            files: None,
+            files: Files::new(owner.clone(), common.keeper.clone()),
+            owner,
+            keeper: common.keeper.clone(),
+            scsi_disks: common.settings.scsi_disks,
             closes: None,
-            devices,
-            problems,
+            devices: BTreeMap::new(),
+            problems: BTreeMap::new(),
         }
+    }
+
+    /// Continues a previous daemon's loop devices, and submits their unanswered requests again. `vhba` must have started
+    /// with the inherited units, and must have no home yet.
+    pub fn adopt(&mut self, inheritance: Inheritance, vhba: &Vhba) {
+        let disks = vhba.disks();
+        for (LoopDevice { lun, path: device, inode, size, read_only, volume: _ }, kept) in inheritance.devices {
+            let name = file_name(&self.owner, lun);
+            let file = self.files.folder().join(&name);
+            let Some(disk) = disks.get(&lun).filter(|_| loops::is_attached(&device, &file)) else { continue };
+            let generation = disk.generation;
+            let shown = DiskFile { name, size, read_only, device: vhba.disk(lun, generation) };
+            self.files.insert(FileId { generation, inode }, shown);
+            self.watch(lun, &device);
+            tracing::info!(lun, ?device, "device node adopted");
+            let driver = Driver::Loop { file, inode, pin: Pin::adopt(Arc::clone(kept.files())) };
+            self.devices.insert(lun, Node { generation, size, read_only, device, driver, kept: Some(kept) });
+        }
+        for connection in inheritance.connections {
+            if let Err(error) = self.files.adopt(connection) {
+                tracing::error!(directory = ?self.owner.folder, %error, "cannot continue a vHBA's FUSE file system");
+            }
+        }
+        if !self.files.is_used() {
+            self.remove_all();
+        }
+    }
+
+    /// The source of its mount and the names of its devices' files, which [`loops::clear`] must leave alone.
+    pub fn names(&self) -> Vec<String> {
+        let files = self.devices.keys().map(|lun| file_name(&self.owner, *lun));
+        files.chain(self.files.is_used().then(|| self.owner.name.clone())).collect()
     }
 
     /// Makes and removes what it takes. What did not work is tried again by the next call.
     pub fn follow(&mut self, disks: &BTreeMap<u16, DiskState>, vhba: &Vhba) {
         // Existing devices work without the mount, and a LUN that cannot get a device reports that.
-        if let Some(Err(error)) = self.files.as_mut().map(|files| files.restore(&self.prefix)) {
-            tracing::debug!(directory = ?self.folder, %error, "cannot mount a vHBA's FUSE file system again");
+        if self.files.is_used()
+            && let Err(error) = self.files.mount()
+        {
+            tracing::debug!(directory = ?self.owner.folder, %error, "cannot mount a vHBA's FUSE file system again");
         }
+        self.keeper.restore();
         self.restore_pins();
         let gone: Vec<u16> =
             self.devices.iter().filter(|(lun, it)| !it.serves(disks.get(lun))).map(|(lun, _)| *lun).collect();
@@ -117,6 +163,19 @@ impl Nodes {
             if let Err(problem) = result {
                 self.problems.insert(lun, problem);
             }
+            self.record(lun, state);
+        }
+    }
+
+    fn record(&mut self, lun: u16, state: &DiskState) {
+        let Some((node, volume)) = self.devices.get_mut(&lun).zip(Volume::of(state)) else { return };
+        let Driver::Loop { inode, pin, .. } = &node.driver else { return };
+        let path = node.device.clone();
+        let device = LoopDevice { lun, path, inode: *inode, size: node.size, read_only: node.read_only, volume };
+        let description = Record::describe(&self.owner, Some(device));
+        match &mut node.kept {
+            Some(kept) => kept.update(description, &pin.socket),
+            None => node.kept = Some(self.keeper.keep(description, Arc::clone(&pin.socket))),
         }
     }
 
@@ -147,7 +206,7 @@ impl Nodes {
             if pending.is_empty() || vhba.path().attached.is_some() && pending.iter().any(has_volume) {
                 last_served = Instant::now();
             } else if last_served.elapsed() >= FLUSH_WITHOUT_DIRECTOR {
-                tracing::warn!(directory = ?self.folder, "cannot flush device nodes: no director serves the vHBA, or the LUN is missing");
+                tracing::warn!(directory = ?self.owner.folder, "cannot flush device nodes: no director serves the vHBA, or the LUN is missing");
                 return false;
             }
         }
@@ -159,6 +218,10 @@ impl Nodes {
         if !self.flush(|_| true, vhba) {
             vhba.abandon();
         }
+        self.remove_all();
+    }
+
+    fn remove_all(&mut self) {
         let luns: Vec<u16> = self.devices.keys().copied().collect();
         luns.into_iter().for_each(|lun| self.remove(lun, true));
     }
@@ -166,15 +229,15 @@ impl Nodes {
     /// A unit that has grown keeps its device node; file systems and partitions on it are left as they are.
     fn resize(&mut self, lun: u16, unit: &Unit, vhba: &Vhba) -> Result<(), String> {
         let Some(node) = self.devices.get_mut(&lun) else { return Ok(()) };
-        let shown = file(&self.prefix, lun, node.generation, unit, vhba);
+        let shown = file(&self.owner, lun, node.generation, unit, vhba);
         let size = shown.size;
-        match (&node.driver, &self.files) {
-            (Driver::Scsi(disk), _) if (size, shown.read_only) != (node.size, node.read_only) => {
+        match &node.driver {
+            Driver::Scsi(disk) if (size, shown.read_only) != (node.size, node.read_only) => {
                 disk.rescan().map_err(|error| format!("cannot rescan {}: {error}", node.device.display()))?;
                 node.read_only = shown.read_only;
             }
-            (Driver::Loop { file, .. }, Some(files)) if size != node.size => {
-                files.show(lun, shown);
+            Driver::Loop { file, .. } if size != node.size => {
+                self.files.show(node.generation, shown);
                 loops::resize(&node.device, file).map_err(|it| it.to_string())?;
             }
             _ => {}
@@ -192,41 +255,46 @@ impl Nodes {
             return Err(format!("block devices do not support {block}-byte blocks; use the NBD export instead"));
         }
         let (driver, device) = match self.scsi_disks {
-            true => ScsiDisk::create((&self.prefix, lun), &unit.facts, SCSI_TIMEOUT, vhba.scsi_device(lun, generation))
-                .map(|(disk, device)| (Driver::Scsi(disk), device))
-                .map_err(|error| format!("cannot create a SCSI disk: {error}"))?,
-            false => self.make_loop(lun, file(&self.prefix, lun, generation, unit, vhba), block)?,
+            true => {
+                ScsiDisk::create((&self.owner.name, lun), &unit.facts, SCSI_TIMEOUT, vhba.scsi_device(lun, generation))
+                    .map(|(disk, device)| (Driver::Scsi(disk), device))
+                    .map_err(|error| format!("cannot create a SCSI disk: {error}"))?
+            }
+            false => self.make_loop(lun, generation, file(&self.owner, lun, generation, unit, vhba), block)?,
         };
         tracing::info!(lun, ?device, "device node created");
-        if let Err(error) = link(&self.folder, lun, &device) {
+        if let Err(error) = link(&self.owner.folder, lun, &device) {
             tracing::warn!(lun, ?device, %error, "cannot create the symlink to a device node");
         }
-        Ok(Node { generation, size: unit.facts.export("").size, read_only: unit.facts.write_protected, device, driver })
+        let (size, read_only) = (unit.facts.export("").size, unit.facts.write_protected);
+        Ok(Node { generation, size, read_only, device, driver, kept: None })
     }
 
-    fn make_loop(&mut self, lun: u16, shown: DiskFile, block: u32) -> Result<(Driver, PathBuf), String> {
-        if self.files.is_none() {
-            let folder = self.folder.join("disks");
-            let mounted = Files::mount(&folder, &self.prefix);
-            self.files = Some(mounted.map_err(|error| format!("cannot mount {folder:?}: {error}"))?);
-        }
-        let Some(files) = &self.files else { unreachable!("it was mounted just now") };
-        let (generation, read_only) = (shown.generation, shown.read_only);
-        let file = files.show(lun, shown);
-        let (device, pin) = attach(&file, block, read_only, &link_of(&self.folder, lun))
-            .inspect_err(|_| files.hide(lun, generation))?;
+    fn make_loop(
+        &mut self,
+        lun: u16,
+        generation: u64,
+        shown: DiskFile,
+        block: u32,
+    ) -> Result<(Driver, PathBuf), String> {
+        let folder = self.files.folder();
+        self.files.mount().map_err(|error| format!("cannot mount {folder:?}: {error}"))?;
+        let (file, read_only) = (folder.join(&shown.name), shown.read_only);
+        let inode = self.files.show(generation, shown);
+        let (device, pin) = attach(&file, block, read_only, &link_of(&self.owner.folder, lun))
+            .inspect_err(|_| self.files.hide(&file_name(&self.owner, lun)))?;
         if let Err(error) = loops::tune_queue(&device) {
             tracing::info!(lun, ?device, %error, "cannot tune a loop device's queue; its writes need more memory, and its reads are slower");
         }
-        if let Err(error) = self.watch(&device) {
-            tracing::warn!(lun, ?device, %error, "cannot watch a device node; closing it will not flush its cache");
-        }
-        Ok((Driver::Loop { file, pin }, device))
+        self.watch(lun, &device);
+        Ok((Driver::Loop { file, inode, pin }, device))
     }
 
-    fn watch(&mut self, device: &Path) -> std::io::Result<()> {
-        let closes = self.closes.take().map_or_else(Closes::start, Ok)?;
-        self.closes.insert(closes).watch(device)
+    fn watch(&mut self, lun: u16, device: &Path) {
+        let closes = self.closes.take().map_or_else(Closes::start, Ok);
+        if let Err(error) = closes.and_then(|closes| self.closes.insert(closes).watch(device)) {
+            tracing::warn!(lun, ?device, %error, "cannot watch a device node; closing it will not flush its cache");
+        }
     }
 
     /// Replaces pins whose process was killed. A device that was detached meanwhile is removed, to be created again.
@@ -235,8 +303,8 @@ impl Nodes {
         for (&lun, Node { device, driver, .. }) in &mut self.devices {
             match driver {
                 Driver::Scsi(disk) => detached.extend((disk.node().as_ref() != Some(device)).then_some(lun)),
-                Driver::Loop { file, pin } => {
-                    match (!pin.holds()).then(|| Pin::new(device, file, &link_of(&self.folder, lun))) {
+                Driver::Loop { file, pin, .. } => {
+                    match (!pin.holds()).then(|| Pin::new(device, file, &link_of(&self.owner.folder, lun))) {
                         None => {}
                         Some(Ok(new)) => *pin = new,
                         Some(Err(_)) if !loops::is_attached(device, file) => detached.push(lun),
@@ -249,17 +317,18 @@ impl Nodes {
     }
 
     fn remove(&mut self, lun: u16, hide: bool) {
-        let Some(Node { generation, device, driver, .. }) = self.devices.remove(&lun) else { return };
+        let Some(Node { device, driver, kept, .. }) = self.devices.remove(&lun) else { return };
+        drop(kept);
         // Before another disk can have the number.
-        let _gone = std::fs::remove_file(link_of(&self.folder, lun));
+        let _gone = std::fs::remove_file(link_of(&self.owner.folder, lun));
         self.closes.iter().for_each(|it| it.forget(&device));
         if let Driver::Loop { file, .. } = &driver {
             detach(&device, file);
         }
         drop(driver);
         tracing::info!(lun, ?device, "device node removed");
-        if let Some(files) = self.files.as_ref().filter(|_| hide) {
-            files.hide(lun, generation);
+        if hide {
+            self.files.hide(&file_name(&self.owner, lun));
         }
     }
 }
@@ -311,8 +380,12 @@ fn link(folder: &Path, lun: u16, device: &Path) -> std::io::Result<()> {
     }
 }
 
-fn file(prefix: &str, lun: u16, generation: u64, unit: &Unit, vhba: &Vhba) -> DiskFile {
+fn file_name(owner: &Owner, lun: u16) -> String {
+    format!("{}-lun{lun}", owner.name)
+}
+
+fn file(owner: &Owner, lun: u16, generation: u64, unit: &Unit, vhba: &Vhba) -> DiskFile {
     let export = unit.facts.export("");
-    let (name, device) = (format!("{prefix}-lun{lun}"), vhba.disk(lun, generation));
-    DiskFile { generation, name, size: export.size, read_only: export.read_only, device }
+    let (name, device) = (file_name(owner, lun), vhba.disk(lun, generation));
+    DiskFile { name, size: export.size, read_only: export.read_only, device }
 }

@@ -10,7 +10,8 @@ use rustix::fs::{AtFlags, CWD, FileType, StatxFlags, makedev, statx};
 use super::stack::{Member, entries, number};
 
 /// Twinrail's own processes, and the tools that it runs on a device.
-const OURS: [&str; 6] = ["twinrail", "twinrail-disks", "twinrail-pin", "blockdev", "losetup", "sync"];
+const OURS: [&str; 7] =
+    ["twinrail", "twinrail-disks", "twinrail-keeper", "twinrail-pin", "blockdev", "losetup", "sync"];
 /// These and their children probe a device briefly after each change.
 const UDEV: [&str; 3] = ["systemd-udevd", "(udev-worker)", "udevd"];
 

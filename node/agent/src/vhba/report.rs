@@ -8,6 +8,7 @@ use twinrail_proto::domain::{AdapterId, DirectorId, Name};
 use twinrail_proto::grpc::internal::v1 as wire;
 use twinrail_proto::grpc::v1::Reason;
 use twinrail_storage::disks::{Counts, DiskState, Outage, Path};
+use twinrail_storage::translate::UnitFacts;
 
 use super::exporter::Told;
 use super::exports::Place;
@@ -37,7 +38,8 @@ pub fn device(
 }
 
 fn lun(lun: u16, state: &DiskState, place: &Place, assigned: &Assigned) -> wire::Lun {
-    let DiskState { generation: _, unit, confirmed: _, problem, outage, awaits_claim, was_refused, has_key } = state;
+    let DiskState { generation: _, unit, confirmed: _, problem, outage, awaits_claim, was_refused, has_key, label: _ } =
+        state;
     let Place { socket, device, problem: place_problem } = place;
     let text = |path: &Option<PathBuf>| path.as_ref().map_or_else(String::new, |it| it.display().to_string());
     let facts = unit.as_ref().map(|it| &it.facts);
@@ -50,6 +52,7 @@ fn lun(lun: u16, state: &DiskState, place: &Place, assigned: &Assigned) -> wire:
         awaits_claim: *awaits_claim,
         was_refused: *was_refused,
         has_key: *has_key,
+        lacks_discard: text(device).starts_with("/dev/loop") && facts.is_some_and(UnitFacts::unmaps_without_zeroing),
         lun: lun.into(),
         octets: facts.map_or(0, |it| it.export("").size),
         block_length: facts.map_or(0, |it| it.block_length),

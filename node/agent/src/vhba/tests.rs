@@ -20,8 +20,10 @@ use twinrail_common::config::SocketMode;
 use twinrail_proto::grpc::internal::v1::Lun;
 use twinrail_proto::rail::ClusterTag;
 use twinrail_storage::commands::rdma::DataPorts;
+use twinrail_storage::fuse::DiskFile;
 use twinrail_storage::san::file::FileSan;
 
+use super::files::Files;
 use super::*;
 use directors::{ADAPTER, Directors, name, san, until};
 use session::addresses;
@@ -73,6 +75,7 @@ impl World {
             data: DataPorts::default(),
             settings,
             memory: LunMemory::open(self.folder.path()).unwrap(),
+            keeper: <_>::default(),
         };
         Vhbas::start(common, Arc::new(Notify::new()))
     }
@@ -96,6 +99,16 @@ impl World {
         };
         vhbas.set([(ADAPTER, (assigned, Way { home: Some(home), up: [true; 2], ..Way::default() }))].into());
     }
+}
+
+/// Mounts a file system with one disk. Also returns the disk's path.
+fn mount_one(directory: &Path, disk: DiskFile) -> (Files, PathBuf) {
+    let owner = inheritance::Owner { name: disk.name.clone(), folder: directory.to_owned(), bound_since: 0 };
+    let mut files = Files::new(owner, <_>::default());
+    files.mount().unwrap();
+    let path = files.folder().join(&disk.name);
+    files.show(1, disk);
+    (files, path)
 }
 
 fn report(vhbas: &Vhbas) -> device_report::Device {
@@ -294,7 +307,7 @@ fn what_a_killed_agent_left_is_removed_and_nothing_else() {
     };
     let id = std::process::id();
     let (ours, other) = (attach(&format!("twinrail-t{id}-7-lun0")), attach(&format!("twinrail-u{id}-7-lun0")));
-    loops::clear(&nodes::prefix(&format!("t{id}"))).unwrap();
+    loops::clear(|name| name.starts_with(&nodes::prefix(&format!("t{id}")))).unwrap();
     let left = succeeds("losetup", &["--list", "--noheadings", "--output", "BACK-FILE"]);
     loops::detach(&other).unwrap();
     assert!(!left.contains(&format!("twinrail-t{id}-")) && left.contains(&format!("twinrail-u{id}-")), "{left}");

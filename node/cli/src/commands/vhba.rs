@@ -261,6 +261,12 @@ impl Readable for v1::Vhba {
         if !large.is_empty() {
             parts.push(("nbd-client needs an explicit block size for these LUNs", table(&["LUN", "COMMAND"], large)));
         }
+        let untrimmed: Vec<u32> = self.luns.iter().filter(|lun| lun.lacks_discard).map(|lun| lun.lun).collect();
+        if !untrimmed.is_empty() {
+            let advice = "set `scsi_disks = true` under [vhba] on the server, or let the array zero unmapped blocks";
+            let facts = vec![("LUNs", numbers(&untrimmed)), ("advice", advice.to_owned())];
+            parts.push(("warning: fstrim frees no space on these thin LUNs", facts_table(facts)));
+        }
         parts
     }
 }
@@ -378,6 +384,7 @@ mod tests {
                 block_length: 4096,
                 product: "IET VIRTUAL-DISK".into(),
                 export: "/run/twinrail/db/hba0/lun7.sock".into(),
+                lacks_discard: true,
                 ..Default::default()
             }],
             ..Default::default()

@@ -246,11 +246,25 @@ fn write_lun(mut lun: internal::Lun, state: &State, profile: &Profile, adapter: 
         awaits_claim: _,
         was_refused: _,
         has_key: _,
+        lacks_discard,
     } = lun;
     let reason = reason_of(reason, &problem).into();
     let writer = profile.lun_record(adapter, lun).is_some_and(|record| record.is_writer);
     let shared = profile.shares_lun(adapter, lun);
-    v1::VhbaLun { lun, octets, block_length, product, read_only, export, device, problem, reason, writer, shared }
+    v1::VhbaLun {
+        lun,
+        octets,
+        block_length,
+        product,
+        read_only,
+        export,
+        device,
+        problem,
+        reason,
+        writer,
+        shared,
+        lacks_discard,
+    }
 }
 
 fn write_path(path: internal::VhbaPath, home: Option<&v1::Home>) -> v1::VhbaPath {

@@ -1,6 +1,6 @@
 //! Runs LUN discovery, and adds, confirms and removes disks according to its results.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use twinrail_datapath::Nanos;
 use twinrail_proto::domain::describe_volume;
@@ -12,7 +12,7 @@ use crate::commands::initiator::Timeouts;
 use crate::commands::target::LIST_AGAIN;
 use crate::disks::discovery::{Discovery, Question, Units};
 use crate::disks::disk::Disk;
-use crate::disks::label::Access;
+use crate::disks::label::{Access, Label, LabelWatch};
 use crate::disks::limits;
 use crate::disks::status::{DiskState, Outage};
 use crate::disks::unit::Unit;
@@ -22,6 +22,14 @@ impl<T> Engine<T> {
     /// The SAN is asked anew which LUNs it shows.
     pub fn rescan(&mut self) {
         self.due = Due::Now;
+    }
+
+    pub fn expect_labels(&mut self, labels: &BTreeMap<u16, Label>) {
+        for (lun, label) in labels {
+            if let Some(disk) = self.disks.get_mut(lun) {
+                disk.label = LabelWatch::expecting(*label);
+            }
+        }
     }
 
     pub fn set_mask(&mut self, mask: BTreeSet<u16>) {

@@ -233,6 +233,7 @@ impl<T> Engine<T> {
         }
         for disk in self.disks.values_mut() {
             self.changed |= disk.check_writes(now);
+            self.changed |= disk.label.take_change();
         }
         self.begin_discovery(now);
         self.ask(initiator, now);

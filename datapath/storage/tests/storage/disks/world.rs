@@ -51,6 +51,7 @@ impl World {
             addresses,
             mask,
             remembered,
+            labels: <_>::default(),
             poll_permit: <_>::default(),
             scsi_disks: self.scsi_disks,
         };

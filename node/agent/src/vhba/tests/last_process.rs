@@ -8,9 +8,9 @@ use std::process::{Command, Stdio};
 use std::sync::Arc;
 
 use twinrail_storage::block::MemoryDevice;
+use twinrail_storage::fuse::DiskFile;
 
-use super::{succeeds, until};
-use crate::vhba::files::{DiskFile, Files};
+use super::{mount_one, succeeds, until};
 use crate::vhba::loops;
 
 /// Makes the test act as the daemon, in this directory.
@@ -42,15 +42,15 @@ fn a_killed_daemon_exits() {
         until("the daemon's exit", || daemon.try_wait().unwrap());
         assert!(is_mounted);
         succeeds("losetup", &["--all"]);
-        loops::clear("last-process").unwrap();
+        loops::clear(|name| name == "last-process").unwrap();
     }
 }
 
 fn serve_a_mounted_disk(directory: &Path) -> ! {
-    let files = Files::mount(&directory.join("disks"), "last-process").unwrap();
     let device = Arc::new(MemoryDevice::new(SIZE));
-    let disk = DiskFile { generation: 1, name: "last-process".into(), size: SIZE as u64, read_only: false, device };
-    let device = loops::attach(&files.show(0, disk), 512, false).unwrap();
+    let disk = DiskFile { name: "last-process".into(), size: SIZE as u64, read_only: false, device };
+    let (_files, file) = mount_one(directory, disk);
+    let device = loops::attach(&file, 512, false).unwrap();
     let script = "mkfs.ext4 -q $0; mkdir $1/data; mount $0 $1/data; echo unwritten > $1/data/file";
     succeeds("sh", &["-ec", script, device.to_str().unwrap(), directory.to_str().unwrap()]);
     println!("{MOUNTED}");

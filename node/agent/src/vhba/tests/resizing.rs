@@ -3,25 +3,23 @@
 use twinrail_storage::block::MemoryDevice;
 
 use super::*;
-use crate::vhba::files::{DiskFile, Files};
 
 const MEBIBYTES: u64 = 24;
 
 #[test]
 fn the_new_blocks_are_readable_at_once() {
     let directory = tempfile::tempdir().unwrap();
-    let files = Files::mount(&directory.path().join("disks"), "resizing").unwrap();
     let memory = Arc::new(MemoryDevice::new((MEBIBYTES << 20) as usize));
     let data = vec![7; (MEBIBYTES << 20) as usize].into();
     memory.execute(&twinrail_storage::block::Request::Write { offset: 0, data, fua: false }).unwrap();
-    let disk = DiskFile { generation: 1, name: "resizing".into(), size: 1 << 20, read_only: false, device: memory };
-    let file = files.show(0, disk.clone());
+    let disk = DiskFile { name: "resizing".into(), size: 1 << 20, read_only: false, device: memory };
+    let (mut files, file) = mount_one(directory.path(), disk.clone());
     let device = loops::attach(&file, 512, false).unwrap();
     let load = "bench -f raw -t none -i native -w -d 32 -S 8k --pattern=7 -c 100000000 -q";
     let mut writer = Command::new("qemu-img").args(load.split(' ')).arg(&device).stdout(Stdio::null()).spawn().unwrap();
 
-    let grows_to = |mebibytes: u64| {
-        files.show(0, DiskFile { size: mebibytes << 20, ..disk.clone() });
+    let mut grows_to = |mebibytes: u64| {
+        files.show(1, DiskFile { size: mebibytes << 20, ..disk.clone() });
         let mut last = [0];
         loops::resize(&device, &file).is_ok()
             && std::fs::File::open(&device)
