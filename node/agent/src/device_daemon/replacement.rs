@@ -4,6 +4,7 @@ use std::collections::VecDeque;
 use std::time::{Duration, Instant};
 
 use twinrail_proto::grpc::internal::v1::{HolderOrder, HolderReport, device_report};
+use twinrail_proto::rail::command::RefusalCause;
 
 /// A daemon that has ended this often within [`CRASH_WINDOW`] is a problem.
 const REPEATED_CRASHES: usize = 5;
@@ -40,7 +41,7 @@ pub(super) fn should_replace(condition: Condition, order: &HolderOrder, report: 
     let is_steady = report.order == order.number
         && report.vhbas.iter().all(is_attached)
         && order.vhbas.iter().all(|vhba| [vhba.rail_a_up, vhba.rail_b_up].contains(&Some(true)));
-    is_harmless && (condition.hangs || condition.is_outdated && is_steady)
+    is_harmless && (condition.hangs || report.vhbas.iter().any(is_shut_out) || condition.is_outdated && is_steady)
 }
 
 /// Whether a successor has all that its predecessor last reported. Until then its reports would look like lost disks.
@@ -57,6 +58,12 @@ pub(super) fn has_caught_up(successor: &HolderReport, predecessor: &HolderReport
     successor.order >= predecessor.order && predecessor.vhbas.iter().all(is_restored)
 }
 
+/// A home takes the last daemon that it hears from for the newest. If a dead one's request to attach was delayed, the home
+/// refuses the living one for good.
+fn is_shut_out(vhba: &device_report::Device) -> bool {
+    !is_attached(vhba) && vhba.vhba.as_ref().is_some_and(|path| path.refusal == RefusalCause::Replaced.name())
+}
+
 fn is_attached(vhba: &device_report::Device) -> bool {
     vhba.vhba.as_ref().is_some_and(|path| !path.director.is_empty())
 }
@@ -70,8 +77,9 @@ mod tests {
     fn report(facts: &str) -> HolderReport {
         let director = if facts.contains("detached") { "" } else { "d1" };
         let device = if facts.contains("no-device") { "" } else { "/dev/loop0" };
+        let refusal = if facts.contains("replaced") { RefusalCause::Replaced } else { RefusalCause::Fencing };
         let vhba = device_report::Device {
-            vhba: Some(VhbaPath { director: director.into(), ..VhbaPath::default() }),
+            vhba: Some(VhbaPath { director: director.into(), refusal: refusal.name().into(), ..VhbaPath::default() }),
             luns: vec![Lun { device: device.into(), ..Lun::default() }],
             ..Default::default()
         };
@@ -91,6 +99,8 @@ mod tests {
             ("hangs behind detached", true),
             ("hangs not-kept", false),
             ("hangs guest", false),
+            ("detached", false),
+            ("detached replaced", true),
             ("outdated", true),
             ("outdated not-kept", false),
             ("outdated guest", false),
