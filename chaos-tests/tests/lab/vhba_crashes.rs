@@ -18,11 +18,11 @@ const WITHIN: Duration = Duration::from_secs(30);
 fn disks_survive_their_daemon_but_not_a_move() -> Result<()> {
     with_two_disks(|storage| {
         under_load(storage, |lab, load| {
+            hang_without_an_agent(lab, load)?;
             upgrade(lab, load)?;
-            (0..2).try_for_each(|_| crash(lab, load))?;
-            let keeper = lab.keeper("s1")?.context("no keeper runs")?;
-            kill_process(keeper, Signal::KILL)?;
-            wait_until(WITHIN, "another keeper", || Ok(lab.keeper("s1")?.is_some_and(|pid| pid != keeper)))?;
+            crash(lab, load)?;
+            kill_process(replace_the_keeper(lab)?, Signal::STOP)?;
+            crash(lab, load)?;
             crash_with_the_home(lab, load)?;
             let hung = daemon(lab)?;
             kill_process(hung, Signal::STOP)?;
@@ -91,6 +91,25 @@ fn crash(lab: &Lab, load: &mut Load) -> Result<()> {
     let former = daemon(lab)?;
     lab.kill_device_daemon("s1")?;
     load.wait_for_successor(lab, former)
+}
+
+/// Returns the new keeper, once it has the FUSE connection and both pins.
+fn replace_the_keeper(lab: &Lab) -> Result<Pid> {
+    let descriptors = |pid: Pid| std::fs::read_dir(format!("/proc/{pid}/fd")).map_or(0, Iterator::count);
+    let former = lab.keeper("s1")?.context("no keeper runs")?;
+    let count = descriptors(former);
+    kill_process(former, Signal::KILL)?;
+    let is_complete = |pid| pid != former && descriptors(pid) >= count;
+    wait_until(WITHIN, "another keeper", || Ok(lab.keeper("s1")?.is_some_and(is_complete)))?;
+    lab.keeper("s1")?.context("no keeper runs")
+}
+
+fn hang_without_an_agent(lab: &mut Lab, load: &mut Load) -> Result<()> {
+    let hung = daemon(lab)?;
+    lab.kill("s1")?;
+    kill_process(hung, Signal::STOP)?;
+    lab.start("s1")?;
+    load.wait_for_successor(lab, hung)
 }
 
 fn crash_with_the_home(lab: &mut Lab, load: &mut Load) -> Result<()> {

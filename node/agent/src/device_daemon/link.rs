@@ -70,6 +70,7 @@ pub(super) async fn keep(
         let greeted = match greeted {
             Err(error) if error.kind() != ErrorKind::PermissionDenied => {
                 tracing::warn!(%error, "cannot contact the device daemon");
+                supervisor.replace_unknown(&address, common).await;
                 sleep(START_AGAIN).await;
                 continue;
             }

@@ -1,7 +1,7 @@
 //! Watches the device daemon, and kills one that hangs or is outdated if its disks survive that.
 
 use std::os::unix::fs::MetadataExt;
-use std::path::Path;
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -12,8 +12,8 @@ use twinrail_proto::grpc::internal::v1::{HolderOrder, HolderReport};
 
 use super::channels::Channels;
 use super::replacement::{Condition, Crashes, should_replace};
-use super::socket::{Address, greet};
-use crate::vhba::{keeper, usage};
+use super::socket::{Address, Connection, greet};
+use crate::vhba::{Common, keeper, usage};
 
 /// The interval between liveness checks of the device daemon.
 const ASK_EVERY: Duration = Duration::from_secs(2);
@@ -91,12 +91,31 @@ impl Supervisor {
             return false;
         }
         let report = self.reports.borrow().clone();
-        let has_clients = move || {
-            let mut exports = report.vhbas.iter().flat_map(|vhba| &vhba.luns).filter(|lun| !lun.export.is_empty());
-            exports.any(|lun| !usage::uses(None, Some(Path::new(&lun.export))).is_empty())
-        };
-        !tokio::task::spawn_blocking(has_clients).await.unwrap_or(true) && self.devices_are_kept(address)
+        let luns = report.vhbas.into_iter().flat_map(|vhba| vhba.luns);
+        let exports = luns.filter(|lun| !lun.export.is_empty()).map(|lun| lun.export.into()).collect();
+        !has_clients(exports).await && self.devices_are_kept(address)
     }
+
+    /// Kills a daemon that has hung since before this agent started. Only its keeper shows that its disks survive.
+    pub async fn replace_unknown(&mut self, address: &Address, common: &Common) {
+        let order = self.orders.borrow().clone();
+        let report = HolderReport { survives: keeper::keeper_runs(&address.of_keeper()), ..HolderReport::default() };
+        let may_kill = order.number != 0
+            && should_replace(Condition { hangs: true, ..Condition::default() }, &order, &report)
+            && !has_clients(common.remembered_exports()).await;
+        if may_kill
+            && let Ok(Some(stream)) = address.connect().await
+            && Connection::new(stream).peer().is_some_and(|pid| kill_process(pid, Signal::KILL).is_ok())
+        {
+            tracing::warn!(hangs = true, "replacing the device daemon");
+            self.note_crash();
+        }
+    }
+}
+
+async fn has_clients(exports: Vec<PathBuf>) -> bool {
+    let probe = move || exports.iter().any(|export| !usage::uses(None, Some(export)).is_empty());
+    tokio::task::spawn_blocking(probe).await.unwrap_or(true)
 }
 
 /// A package replaces the program's file, while a process keeps the one that it started with.

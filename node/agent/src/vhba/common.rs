@@ -1,11 +1,13 @@
+use std::path::PathBuf;
+
 use twinrail_common::config::{ServerConfig, VhbaSettings, rail_kinds};
 use twinrail_datapath::rail::RailKind;
 use twinrail_proto::domain::{Name, RailAddresses};
 use twinrail_proto::rail::ClusterTag;
 use twinrail_storage::commands::rdma::DataPorts;
 
-use super::LunMemory;
 use super::keeper::Keeper;
+use super::{LunMemory, paths};
 use crate::AgentError;
 
 /// What all vHBAs of this server share.
@@ -37,5 +39,15 @@ impl Common {
             memory: LunMemory::open(&config.state_dir)?,
             keeper: Keeper::default(),
         })
+    }
+
+    /// The NBD sockets that a device daemon has, according to the memory.
+    pub fn remembered_exports(&self) -> Vec<PathBuf> {
+        let mut exports = Vec::new();
+        for vhba in self.memory.read_all().into_values() {
+            let folder = vhba.assigned.folder(&self.settings.run_dir);
+            exports.extend(vhba.units.into_keys().map(|lun| paths::socket_path(&folder, lun)));
+        }
+        exports
     }
 }

@@ -19,9 +19,13 @@ pub enum PathError {
     Folder { folder: PathBuf, source: std::io::Error },
 }
 
+pub fn socket_path(folder: &Path, lun: u16) -> PathBuf {
+    folder.join(format!("lun{lun}.sock"))
+}
+
 /// The socket of a LUN, in a directory that is there when this returns.
 pub fn socket(folder: &Path, lun: u16) -> Result<PathBuf, PathError> {
-    let path = folder.join(format!("lun{lun}.sock"));
+    let path = socket_path(folder, lun);
     let length = path.as_os_str().len();
     if length > LONGEST {
         return Err(PathError::TooLong { path, length });

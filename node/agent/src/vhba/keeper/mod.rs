@@ -192,8 +192,7 @@ pub fn end_keeper(socket: &str) {
 fn start(home: &Home) -> io::Result<Child> {
     let mut command = Command::new("/proc/self/exe");
     command.arg0(lasting_name("twinrail")).args(["server", "keep-descriptors", &home.socket]);
-    // Its own process group keeps away the signals for the daemon's group.
-    command.arg(std::path::absolute(&home.state_dir)?).current_dir("/").process_group(0);
+    command.arg(std::path::absolute(&home.state_dir)?).current_dir("/");
     command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null()).spawn()
 }
 

@@ -18,6 +18,8 @@ const LOOK_EVERY: Duration = Duration::from_secs(1);
 /// Serves one daemon after the other, until it has neither a daemon nor anything to hold.
 pub fn run_keeper(socket: &str, state_dir: &Path) -> io::Result<()> {
     _ = std::fs::write("/proc/self/comm", NAME);
+    // In the daemon's session, a suspended keeper would get SIGHUP when the daemon dies.
+    rustix::process::setsid()?;
     let listener = packet::listen(socket, LOOK_EVERY)?;
     let identity = || state_dir.metadata().map(|directory| (directory.dev(), directory.ino())).ok();
     let own_identity = identity();
