@@ -65,7 +65,7 @@ impl Keeper {
             connection => connection?,
         };
         if let Some(connection) = &connection {
-            // Disks must not wait for a keeper that somebody has suspended.
+            // Disks must not wait for a suspended keeper.
             _ = pid_of(connection).map(|pid| kill_process(pid, Signal::CONT));
             match receive_all(connection) {
                 Ok(all) => items = all,
