@@ -30,7 +30,8 @@ impl Fio {
 
     /// Requests of mixed sizes on a block device of 32 MiB.
     pub fn busy(lab: &Lab, server: &str, device: &Path) -> Result<Self> {
-        let options = "--ioengine=libaio --direct=1 --bsrange=4k-256k --rate_iops=200 --loops=1000000";
+        let options =
+            "--ioengine=libaio --direct=1 --bsrange=4k-256k --rate_iops=2000 --verify_backlog=32 --loops=1000000";
         Self::with(lab, server, &format!("{options} --filename={}", device.display()))
     }
 

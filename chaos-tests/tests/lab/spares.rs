@@ -38,7 +38,8 @@ fn busy_servers_cover_each_other(lab: &Lab, cli: &Cli, site: &Site) -> Result<()
     cli.run_all(["s1", "s2", "s3"].map(|server| format!("server update {server} --shared-spare")))?;
     let moves_home = |answer: &serde_json::Value| answer["profiles"][1]["target"] == "servers/s2";
     cli.wait_until("cluster what-if --server s1", WITHIN, moves_home)?;
-    cli.run("server refill s2")?;
+    // The preview may have counted the agent's connection from before the power cut.
+    cli.run_past_refusal("server refill s2", "is not attached", WITHIN)?;
     site.wait_for_starts(lab, &["s2", "s1", "s2"])?;
     cli.run("server evacuate s1")?;
     cli.run("profile create small --memory 1MiB --on-server-loss spare")?;

@@ -87,7 +87,7 @@ test("the cluster is stopped and started, and a reboot names its obstacle", asyn
   await expect(ui.getByRole("dialog")).toContainText("does not run under systemd");
   await press(ui, "Cancel");
   await press(ui, "Stop cluster");
-  await expect(ui.getByRole("region", { name: "Plan" })).toContainText("profile shop on server s2 stops");
+  await expect(ui.getByRole("region", { name: "Plan" })).toContainText("Profile shop on server s2 stops");
   await inspect(ui, "stop-cluster");
   const { name } = await show("cluster show");
   await commit(ui, { [`Type ${name} to confirm`]: name });
