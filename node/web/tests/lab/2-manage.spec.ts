@@ -49,7 +49,7 @@ test("resources are created, edited, found, renamed and deleted", async ({ ui })
   await commit(ui, { Name: "files", Target: `file:${LAB_DIR}` });
   await open(ui, "profiles/profiles/web-2");
   await press(ui, "Add vHBA");
-  await commit(ui, { WWPN: "50:01:43:80:00:00:00:01", WWNN: "50:01:43:80:00:00:00:02" });
+  await commit(ui, { SAN: "files", WWPN: "50:01:43:80:00:00:00:01", WWNN: "50:01:43:80:00:00:00:02" });
   await ui.getByRole("link", { name: "hba0" }).click();
   await expect(ui.getByRole("complementary")).toContainText("16 MiB");
   await inspect(ui, "vhba");
