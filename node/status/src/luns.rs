@@ -19,6 +19,9 @@ pub(super) fn fault(profile: &Profile, vhba: &Vhba, VhbaReport { luns, path }: &
     if path.director.is_empty() {
         return Some(Cause::new(Reason::HomeNotReady, "its home does not accept commands yet"));
     }
+    if path.awaits_luns {
+        return Some(Cause::new(Reason::HomeNotReady, "the SAN has not listed its LUNs yet"));
+    }
     let all_unusable = disks(luns).next().filter(|_| disks(luns).all(|lun| !lun.problem.is_empty()));
     let Some(lun) = all_unusable.or_else(|| luns.iter().find(|lun| is_held(lun))) else {
         return missing(profile, vhba, luns);

@@ -49,6 +49,8 @@ pub struct Path {
     pub refusal: String,
     /// Why it is not known which LUNs there are. Empty: it is.
     pub problem: String,
+    /// A discovery has ended, so a vHBA without disks really has none.
+    pub has_discovered: bool,
     pub requested: Requested,
     /// Why the data use TCP instead of RDMA. Empty if they use what is configured.
     pub rdma_failure: String,

@@ -83,6 +83,8 @@ pub struct Told {
     pub places: BTreeMap<u16, Place>,
     /// What keeps the vHBA as a whole from being remembered. Empty: nothing.
     pub problem: String,
+    /// `disks` is the result of a discovery.
+    pub has_discovered: bool,
     ended: bool,
 }
 
@@ -188,6 +190,8 @@ impl Thread {
     /// Returns whether to look again after [`RETRY`].
     fn look(&mut self) -> bool {
         self.apply_mask();
+        // Before the disks, which must not be older.
+        let has_discovered = self.vhba.path().has_discovered;
         let (disks, assigned) = (self.vhba.disks(), self.shared.assigned.lock().clone());
         // Whether a remembered vHBA is a virtual machine's is known only with its home, which confirms the disks.
         let is_confirmed = disks.values().any(|it| it.confirmed);
@@ -208,7 +212,7 @@ impl Thread {
             let mounted = self.shared.mounted.lock().clone();
             self.vhba.set_expendable(needs::expendable(&disks, &places, &mounted));
         }
-        self.tell(Told { disks, places, problem: self.problem.clone(), ended: false });
+        self.tell(Told { disks, places, problem: self.problem.clone(), has_discovered, ended: false });
         has_outage || self.nodes.is_some() || !self.exports.problems.is_empty() || !self.problem.is_empty()
     }
 

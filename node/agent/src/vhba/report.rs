@@ -33,7 +33,10 @@ pub fn device(
         reason: reason_if(Reason::LunDiscoveryFailed, &problem),
         problem,
         luns: luns.collect(),
-        vhba: Some(vhba_path(path, counts, names, assigned.bound_since)),
+        vhba: Some(wire::VhbaPath {
+            awaits_luns: told.disks.is_empty() && !told.has_discovered,
+            ..vhba_path(path, counts, names, assigned.bound_since)
+        }),
     }
 }
 
@@ -75,7 +78,7 @@ fn lun(lun: u16, state: &DiskState, place: &Place, assigned: &Assigned) -> wire:
 }
 
 fn vhba_path(path: &Path, counts: Counts, names: &BTreeMap<DirectorId, Name>, bound_since: u64) -> wire::VhbaPath {
-    let Path { attached, refusal, problem: _, requested, rdma_failure, failing_luns } = path;
+    let Path { attached, refusal, problem: _, has_discovered: _, requested, rdma_failure, failing_luns } = path;
     let Counts { held, commands, read_octets, written_octets, replayed, errors } = counts;
     let director = attached.and_then(|(home, _)| names.get(&home.director)).map_or_else(String::new, Name::to_string);
     wire::VhbaPath {
@@ -93,5 +96,6 @@ fn vhba_path(path: &Path, counts: Counts, names: &BTreeMap<DirectorId, Name>, bo
         bound_since,
         rdma_failure: rdma_failure.clone(),
         failing_luns: failing_luns.iter().copied().map(u32::from).collect(),
+        awaits_luns: false,
     }
 }

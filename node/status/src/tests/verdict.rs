@@ -69,7 +69,7 @@ fn each_situation_has_one_verdict() {
         it.application = ApplicationState::Stopped;
     };
     type Damage = fn(&mut Situation);
-    let situations: [(Damage, ProfileState, &str, &str); 16] = [
+    let situations: [(Damage, ProfileState, &str, &str); 17] = [
         (|_| {}, Ready, "running", "succeeds"),
         (|it| it.luns().push(lun(2, 9, Reason::LunUnusable)), Ready, "running", "succeeds"),
         (stopped, Stopped, "stopped", "succeeds"),
@@ -78,6 +78,7 @@ fn each_situation_has_one_verdict() {
         (|it| it.application = ApplicationState::Unspecified, Waiting, "pending", "waits"),
         (|it| it.vnic.device = Device::Unreported, Waiting, "a pending", "waits"),
         (|it| it.vhba.vhba.as_mut().unwrap().path.director.clear(), Waiting, "hba0 pending", "waits"),
+        (|it| it.vhba.vhba.as_mut().unwrap().path.awaits_luns = true, Waiting, "hba0 pending", "waits"),
         (|it| it.vnic.is_served = false, Down, "a no home", "waits"),
         (|it| it.vnic.device = failed(Reason::LinkDown), Down, "a link down", "waits"),
         (|it| it.vnic.device = failed(Reason::DeviceNameTaken), Down, "a device name taken", "fails"),

@@ -128,6 +128,7 @@ impl<T> Engine<T> {
 
     fn discovered(&mut self, outcome: Result<Units, String>, now: Nanos) {
         self.changed = true;
+        self.has_discovered = true;
         let units = match outcome {
             Ok(units) => units,
             Err(problem) => {

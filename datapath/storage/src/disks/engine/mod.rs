@@ -70,6 +70,7 @@ pub(super) struct Engine<T> {
     discovery: Option<Discovery>,
     /// When the LUNs were last identified.
     discovered_at: Nanos,
+    has_discovered: bool,
     serial: u64,
     due: Due,
     problem: String,
@@ -117,6 +118,7 @@ impl<T> Engine<T> {
             away: Away { since: Some(now), fencing: None, timeouts },
             discovery: None,
             discovered_at: now,
+            has_discovered: false,
             serial: 0,
             due: Due::Nothing,
             problem: String::new(),
@@ -330,6 +332,7 @@ impl<T> Engine<T> {
             attached,
             refusal: self.refusal.clone(),
             problem: self.problem.clone(),
+            has_discovered: self.has_discovered,
             requested: self.requested,
             failing_luns: self.failures.luns(),
             ..Path::default()
