@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use twinrail_lab::array::{Lio, Slowness, address};
-use twinrail_lab::consistency::faults::{series, take_over};
+use twinrail_lab::consistency::faults::{kill_daemon, series, take_over};
 use twinrail_lab::fio::Fio;
 use twinrail_lab::scenario::wait_until;
 use twinrail_lab::storage::{SAN, VHBA, plan_disk, port};
@@ -26,7 +26,7 @@ const EXCLUSIVE_ACCESS: u8 = 3;
 
 #[test]
 #[ignore = "needs TCMU: `make test-guest` runs it"]
-fn fio_notices_no_agent_kill_and_no_takeover() -> Result<()> {
+fn fio_notices_no_kill_and_no_takeover() -> Result<()> {
     run_fio_through(FAULTS)
 }
 
@@ -57,9 +57,10 @@ fn run_fio_through(faults: usize) -> Result<()> {
         for round in 1..=faults {
             lab.kill("s1")?;
             lab.start("s1")?;
+            kill_daemon(lab, writes)?;
             while take_over(lab, plans.next().context("no fault")?, writes)?.is_none() {}
             fio.check()?;
-            println!("{round} agent kills and takeovers, {} writes", writes()?);
+            println!("{round} rounds of kills and a takeover, {} writes", writes()?);
         }
         ensure!(read("diskseq")? == sequence, "{} is another device now", device.display());
         fio.finish().map(drop)
@@ -73,13 +74,13 @@ fn two_servers_share_a_lun_with_reservations_and_a_profile_mounts_it() -> Result
         let disks = [disk(cli, VHBA)?, disk(cli, "db-2/hba0")?];
         let identity = run(&disks[0], "/lib/udev/scsi_id -gx $0")?;
         ensure!(identity.contains("ID_VENDOR=LIO-ORG") && identity.contains("=360014057d1e5c3a"), "{identity}");
-        [WRITE_EXCLUSIVE, EXCLUSIVE_ACCESS].into_iter().try_for_each(|kind| reservations(cli, &disks, kind))?;
+        [WRITE_EXCLUSIVE, EXCLUSIVE_ACCESS].into_iter().try_for_each(|kind| reservations(lab, cli, &disks, kind))?;
         // The new daemon must discover a LUN that it may not even read.
         run(
             &disks[0],
             "sg_turs $0 || true; sg_persist -no --register-ignore -S a $0; sg_persist -no --reserve -K a -T 3 $0",
         )?;
-        lab.kill_device_daemon("s2")?;
+        lab.fail_disks("s2")?;
         wait_until(WITHIN, "a new disk", || Ok(lab.log("s2")?.matches("device node created").count() == 2))?;
         let preempt = "sg_persist -no --register-ignore -S b $0; sg_persist -no --preempt -K b -S a -T 3 $0";
         let read = "echo 1 > /sys/block/${0#/dev/}/device/rescan; [ $(head -c 512 $0 | wc -c) = 512 ]";
@@ -90,7 +91,7 @@ fn two_servers_share_a_lun_with_reservations_and_a_profile_mounts_it() -> Result
 }
 
 /// d1 and d2 reach the array through the same port, and d3 through another one.
-fn reservations(cli: &Cli, [first, second]: &[PathBuf; 2], kind: u8) -> Result<()> {
+fn reservations(lab: &Lab, cli: &Cli, [first, second]: &[PathBuf; 2], kind: u8) -> Result<()> {
     let writes = |disk: &Path| match run(disk, "sg_turs $0 || true; sg_raw -s 512 -i /dev/zero $0 2a 0 0 0 0 0 0 0 1 0")
     {
         Err(error) if format!("{error:#}").contains(CONFLICT) => Ok(false),
@@ -116,7 +117,13 @@ fn reservations(cli: &Cli, [first, second]: &[PathBuf; 2], kind: u8) -> Result<(
         &format!("sg_turs $0 || true; sg_persist -no --register -S a $0; sg_persist -no --reserve -K a -T {kind} $0"),
     )?;
     run(second, &format!("sg_persist -no --register -S b $0; ! sg_persist -no --reserve -K b -T {kind} $0"))?;
-    ["d1", "d2", "d3", "d1"].iter().try_for_each(|home| expect(home, 0, &["0xa", "0xb"]))?;
+    for home in ["d1", "d2", "d3", "d1"] {
+        expect(home, 0, &["0xa", "0xb"])?;
+        ["s1", "s2"].iter().try_for_each(|server| lab.kill_device_daemon(server))?;
+        expect(home, 0, &["0xa", "0xb"])?;
+    }
+    // The successor inherits a key that is preempted meanwhile.
+    lab.kill_device_daemon("s1")?;
     run(second, &format!("sg_persist -no --preempt-abort -K b -S a -T {kind} $0"))?;
     ["d3", "d2"].iter().try_for_each(|home| expect(home, 1, &["0xb"]))?;
     run(second, "sg_persist -no --clear -K b $0").map(drop)

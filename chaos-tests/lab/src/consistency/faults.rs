@@ -8,6 +8,7 @@ use rand::seq::SliceRandom;
 use rand::{RngExt, SeedableRng};
 use twinrail_proto::domain::Rail;
 
+use super::load::DEPTH;
 use crate::measure::clock::{self, Nanos};
 use crate::scenario::{RETURNS_WITHIN, wait_until};
 use crate::storage::{VHBA, Vhba};
@@ -88,6 +89,15 @@ pub fn take_over(lab: &mut Lab, plan: Plan, mut progress: impl FnMut() -> Result
     let names = lab.layout.director_names();
     cli.wait_for_cluster(RETURNS_WITHIN, |cluster| names.iter().all(|name| cluster.is_alive(name)))?;
     Ok(after.map(|epoch| Takeover { from, to, epoch }))
+}
+
+/// Waits until the disk answers and its device daemon has had time to send writes, and kills that.
+pub fn kill_daemon(lab: &Lab, mut progress: impl FnMut() -> Result<u64>) -> Result<()> {
+    let then = progress()?;
+    let is_served = || Ok(lab.device_daemon("s1")?.is_some() && progress()? > then + DEPTH as u64);
+    wait_until(TAKEN_OVER_WITHIN, "the disk to respond", is_served)?;
+    std::thread::sleep(Duration::from_millis(REST_MS.end));
+    lab.kill_device_daemon("s1")
 }
 
 pub(super) fn begin(lab: &mut Lab, cli: &Cli, home: &str, other: &str, fault: Fault) -> Result<()> {

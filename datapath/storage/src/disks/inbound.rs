@@ -5,7 +5,7 @@ use twinrail_datapath::QosClass;
 use twinrail_datapath_sys::EventFd;
 use twinrail_proto::domain::{DirectorId, LunRules, Rail, RailAddresses};
 
-use super::{Completion, limits};
+use super::{Completion, ReservationMemory, limits};
 use crate::block::{Request, Ticket};
 use crate::commands::initiator::{Home, Timeouts};
 use crate::commands::rdma::DataPorts;
@@ -26,6 +26,11 @@ pub(super) enum Order {
         generation: u64,
         command: Command,
         completion: Completion,
+    },
+    RememberKey {
+        lun: u16,
+        generation: u64,
+        memory: ReservationMemory,
     },
     Client(Loan),
     Home(Option<Home>),

@@ -8,6 +8,7 @@ use twinrail_datapath::Nanos;
 use super::disk::Away;
 use super::limits;
 use super::reservation::Reservation;
+use super::reservation_memory::ReservationMemory;
 use crate::commands::initiator::timed_out;
 use crate::scsi::replay::{Replay, replay};
 use crate::scsi::{Command, Lun, Opcode, Response, Sense, SenseCode, SenseKey, Status};
@@ -56,6 +57,7 @@ pub(super) struct Passthrough {
     sent: BTreeMap<u64, Task>,
     last_tag: u64,
     pub reservation: Reservation,
+    memory: Option<ReservationMemory>,
     /// The tag of the reservation's outstanding command.
     restoring: Option<u64>,
     paused_until: Option<Nanos>,
@@ -70,6 +72,16 @@ impl Passthrough {
     pub fn on_new_session(&mut self) {
         self.reservation.on_new_session();
         self.restoring = None;
+    }
+
+    /// Continues with the key in `memory`, and saves each change there before the array or the application learns of it.
+    pub fn remember_in(&mut self, memory: ReservationMemory) {
+        let inherited = Reservation::inherited(memory.load());
+        if inherited.has_key() {
+            (self.reservation, self.restoring) = (inherited, None);
+        }
+        memory.save(self.reservation.to_bytes());
+        self.memory = Some(memory);
     }
 
     pub fn has_writes(&self) -> bool {
@@ -106,17 +118,23 @@ impl Passthrough {
     }
 
     pub fn completed(&mut self, tag: u64, response: &Response, now: Nanos) {
+        let before = self.reservation.to_bytes();
         let is_done = match self.restoring.take_if(|it| *it == tag) {
             Some(_) => self.reservation.answered(response),
             None => self.sent.get(&tag).is_none_or(|it| !is_transient(&it.command, response)),
         };
         if !is_done {
             self.paused_until = Some(now + limits::REPEAT_AFTER);
-            self.refused(tag);
-        } else if let Some(mut task) = self.sent.remove(&tag) {
-            if response.is_good() {
-                self.reservation.observe(&task.command);
-            }
+            return self.refused(tag);
+        }
+        let task = self.sent.remove(&tag);
+        if let Some(task) = task.as_ref().filter(|_| response.is_good()) {
+            self.reservation.observe(&task.command);
+        }
+        if let Some(memory) = self.memory.as_ref().filter(|_| self.reservation.to_bytes() != before) {
+            memory.save(self.reservation.to_bytes());
+        }
+        if let Some(mut task) = task {
             task.completion.send(response.clone());
         }
     }

@@ -15,6 +15,7 @@
 //!   no key ─────────▶ Capabilities ──▶ Unregister
 //! ```
 
+use super::reservation_memory::Saved;
 use crate::scsi::{Cdb, Command, Lun, Opcode, Response, SenseKey, Status};
 use crate::translate::{Verdict, judge};
 
@@ -74,6 +75,21 @@ enum Step {
 }
 
 impl Reservation {
+    /// Processes of different releases read each other's bytes, so the layout must stay.
+    pub fn to_bytes(&self) -> Saved {
+        let [a, b, c, d, e, f, g, h] = self.key;
+        let [low, high] = u16::try_from(self.unverified).unwrap_or(u16::MAX).to_le_bytes();
+        [a, b, c, d, e, f, g, h, self.flags, self.may_hold.into(), self.moved.into(), low, high, 0, 0, 0]
+    }
+
+    /// To the array, a successor is like a new session: the last command's outcome is unknown.
+    pub fn inherited([key @ .., flags, may_hold, moved, low, high, _, _, _]: Saved) -> Self {
+        let unverified = u16::from_le_bytes([low, high]).into();
+        let mut reservation = Self { key, flags, may_hold: may_hold != 0, step: None, unverified, moved: moved != 0 };
+        reservation.on_new_session();
+        reservation
+    }
+
     /// Learns from an application's command that has succeeded.
     pub fn observe(&mut self, Command { cdb, data_out, .. }: &Command) {
         if cdb.opcode() != Opcode::PERSISTENT_RESERVE_OUT {
@@ -243,9 +259,9 @@ mod tests {
     }
 
     /// Nexus 0 holds the reservation, and the others have a stale key. Before command number `preempt`, another server
-    /// removes the key. The response to command number `lost` is lost in a second takeover. Returns whether the last
-    /// nexus is registered with any key, and whether it is the holder.
-    fn take_over(nexuses: [u8; 2], preempt: usize, lost: usize) -> (bool, bool) {
+    /// removes the key. The response to command number `lost` is lost with the process, or in a second takeover.
+    /// Returns whether the last nexus is registered with any key, and whether it is the holder.
+    fn take_over(nexuses: [u8; 2], preempt: usize, lost: usize, restarts: bool) -> (bool, bool) {
         let mut reservation = holder();
         let mut array = Array { keys: [(0, KEY), (1, STALE_KEY), (2, STALE_KEY)].into(), holder: Some(0) };
         let mut nexus = nexuses[0];
@@ -257,7 +273,11 @@ mod tests {
             let response = reservation.command(Lun::ZERO).map(|it| array.execute(nexus, &it));
             if number == lost {
                 nexus = nexuses[1];
-                reservation.on_new_session();
+                if restarts {
+                    reservation = Reservation::inherited(reservation.to_bytes());
+                } else {
+                    reservation.on_new_session();
+                }
             } else if let Some(response) = response {
                 assert!(reservation.answered(&response));
             }
@@ -269,10 +289,11 @@ mod tests {
     #[test]
     fn a_reservation_follows_the_session_unless_it_is_preempted_at_any_moment() {
         for nexuses in [[0, 0], [0, 1], [1, 0], [1, 1], [1, 2]] {
-            for lost in 0..8 {
-                assert_eq!(take_over(nexuses, usize::MAX, lost), (true, true), "{nexuses:?} {lost}");
+            for (lost, restarts) in (0..8).flat_map(|lost| [(lost, false), (lost, true)]) {
+                let case = format!("{nexuses:?} {lost} {restarts}");
+                assert_eq!(take_over(nexuses, usize::MAX, lost, restarts), (true, true), "{case}");
                 for preempt in 0..16 {
-                    assert_eq!(take_over(nexuses, preempt, lost), (false, false), "{nexuses:?} {preempt} {lost}");
+                    assert_eq!(take_over(nexuses, preempt, lost, restarts), (false, false), "{case} {preempt}");
                 }
             }
         }

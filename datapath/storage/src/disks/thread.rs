@@ -145,6 +145,7 @@ impl Thread {
                 Order::Command { lun, generation, command, completion } => {
                     self.engine.pass_through(lun, generation, command, completion, now);
                 }
+                Order::RememberKey { lun, generation, memory } => self.engine.remember_key(lun, generation, memory),
                 Order::Client(loan) => self.clients.add(loan, &self.epoll),
                 Order::Home(home) => self.rails.initiator().set_home(home, now),
                 Order::Path(rail, up) => self.rails.initiator().set_path(rail, up, now),

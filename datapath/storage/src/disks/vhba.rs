@@ -9,6 +9,7 @@ use twinrail_proto::domain::{DirectorId, LunRules, Rail, RailAddresses};
 use super::inbound::{Inbound, Order};
 use super::label::Label;
 use super::passthrough::ScsiDevice;
+use super::reservation_memory::ReservationMemory;
 use super::status::{Counts, DiskState, Path};
 use super::thread::Thread;
 use super::unit::Unit;
@@ -136,6 +137,11 @@ impl Vhba {
     pub fn scsi_device(&self, lun: u16, generation: u64) -> ScsiDevice {
         let shared = Arc::clone(&self.shared);
         Box::new(move |command, completion| shared.inbound.put(Order::Command { lun, generation, command, completion }))
+    }
+
+    /// Keeps the disk's reservation key in `memory`. A predecessor's memory must come before the first home.
+    pub fn remember_key(&self, lun: u16, generation: u64, memory: ReservationMemory) {
+        self.shared.inbound.put(Order::RememberKey { lun, generation, memory });
     }
 
     pub fn disks(&self) -> BTreeMap<u16, DiskState> {

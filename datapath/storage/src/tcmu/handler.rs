@@ -3,7 +3,6 @@
 use std::fs::File;
 use std::io::{self, Read, Write};
 use std::os::fd::AsFd;
-use std::path::Path;
 use std::sync::{Arc, Mutex};
 use std::thread::JoinHandle;
 
@@ -17,6 +16,7 @@ use crate::scsi::{Cdb, Command, Lun, Opcode, Response, Sense, SenseCode, SenseKe
 
 const COMMANDS: u64 = 0;
 const STOP: u64 = 1;
+const UNBLOCKED: u64 = 2;
 /// TPGS, 3PC and PROTECT in byte 5 of the standard INQUIRY data. The home chooses the array's port, and neither
 /// EXTENDED COPY nor protection information passes.
 const HIDDEN_FEATURES: u8 = 0x39;
@@ -35,15 +35,17 @@ struct Shared {
     uio: File,
     ring: Mutex<Ring>,
     stop: EventFd,
+    unblocked: EventFd,
     block_length: u32,
 }
 
 impl Handler {
     /// `size`: of the UIO device's memory.
-    pub fn start(uio: &Path, size: usize, block_length: u32, device: ScsiDevice) -> io::Result<Self> {
-        let uio = File::options().read(true).write(true).open(uio)?;
+    pub fn start(uio: File, size: usize, block_length: u32, device: ScsiDevice) -> io::Result<Self> {
         let ring = Mutex::new(Ring::new(SharedMemory::map(uio.as_fd(), size)?));
-        let (shared, epoll) = (Arc::new(Shared { uio, ring, stop: EventFd::new()?, block_length }), Epoll::new()?);
+        let shared = Arc::new(Shared { uio, ring, stop: EventFd::new()?, unblocked: EventFd::new()?, block_length });
+        let epoll = Epoll::new()?;
+        epoll.add(&shared.unblocked, UNBLOCKED)?;
         epoll.add(&shared.uio, COMMANDS)?;
         epoll.add(&shared.stop, STOP)?;
         let own = Arc::clone(&shared);
@@ -52,6 +54,12 @@ impl Handler {
         };
         Ok(Self { shared, thread: Some(std::thread::Builder::new().name("vhba-tcmu".into()).spawn(run)?) })
     }
+}
+
+/// Gives the kernel the last responses of a predecessor, and ends its command that must not be repeated.
+pub fn finish_predecessor(mut uio: &File, size: usize) -> io::Result<()> {
+    Ring::new(SharedMemory::map(uio.as_fd(), size)?).end_unrepeatable();
+    uio.write_all(&[0; 4])
 }
 
 impl Drop for Handler {
@@ -64,13 +72,14 @@ impl Drop for Handler {
 impl Shared {
     fn run(self: &Arc<Self>, epoll: &Epoll, device: &ScsiDevice) -> io::Result<()> {
         Priority::Disks.take();
-        let mut events = Events::with_room_for(2);
+        let mut events = Events::with_room_for(3);
         loop {
             std::iter::from_fn(|| lock(&self.ring).take()).for_each(|entry| self.submit(entry, device));
             epoll.wait(&mut events, None)?;
             for event in events.iter() {
                 match event.token {
                     STOP => return Ok(()),
+                    UNBLOCKED => self.unblocked.clear(),
                     _ => (&self.uio).read_exact(&mut [0; 4])?,
                 }
             }
@@ -92,7 +101,12 @@ impl Shared {
     }
 
     fn complete(&self, entry: &Entry, response: &Response) {
-        lock(&self.ring).complete(entry, response);
+        let mut ring = lock(&self.ring);
+        ring.complete(entry, response);
+        if ring.is_blocked() {
+            self.unblocked.wake();
+        }
+        drop(ring);
         // This fails only when the device has been deleted.
         _ = (&self.uio).write(&[0; 4]);
     }

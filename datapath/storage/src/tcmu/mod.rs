@@ -11,7 +11,9 @@ mod handler;
 mod ring;
 
 use std::ffi::OsStr;
-use std::io;
+use std::fs::File;
+use std::io::{self, ErrorKind};
+use std::mem::ManuallyDrop;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::{Duration, Instant};
@@ -25,7 +27,11 @@ const BACKSTORES: &str = "/sys/kernel/config/target/core/user_7405";
 const HOSTS: &str = "/sys/kernel/config/target/loopback";
 /// The data of one disk's outstanding commands. Further commands wait in the kernel.
 const DATA_MIB: u32 = 32;
+const RESET_WITH_BUSY: &str = "1";
+const RESET_WITH_ERROR: &str = "2";
 const PROBED_WITHIN: Duration = Duration::from_secs(30);
+/// A killed predecessor has closed its files by then.
+const CLOSED_WITHIN: Duration = Duration::from_secs(2);
 const POLL: Duration = Duration::from_millis(5);
 const NO_MODULES: &str = "`scsi_disks` needs the kernel modules target_core_user, tcm_loop and sd_mod; load them with \
                           modprobe, or turn the setting off";
@@ -48,7 +54,8 @@ impl ScsiDisk {
         load()?;
         let mut disk = Self { host: host.to_owned(), lun, handler: None };
         disk.create_backstore(facts)?;
-        disk.serve(facts.block_length, device)?;
+        let (uio, size) = disk.open()?;
+        disk.handler = Some(Handler::start(uio, size, facts.block_length, device)?);
         std::fs::create_dir_all(disk.port())?;
         if std::fs::read(disk.group().join("nexus")).is_err() {
             set(&disk.group().join("nexus"), &format!("iqn.{host}"))?;
@@ -57,6 +64,21 @@ impl ScsiDisk {
         set(&disk.sysfs()?.join("timeout"), &timeout.as_secs().to_string())?;
         let node = disk.wait_for_node()?;
         Ok((disk, node))
+    }
+
+    /// Continues the disk of a process that was killed, if its block device is still `node`. The kernel sends the
+    /// unanswered commands again.
+    pub fn adopt((host, lun): (&str, u16), node: &Path, block_length: u32, device: ScsiDevice) -> io::Result<Self> {
+        // After a failure, only `remove_abandoned` can remove the disk without waiting for its commands.
+        let mut disk = ManuallyDrop::new(Self { host: host.to_owned(), lun, handler: None });
+        if disk.node().as_deref() != Some(node) {
+            return Err(io::Error::other("the kernel no longer has it"));
+        }
+        let (uio, size) = disk.open()?;
+        handler::finish_predecessor(&uio, size)?;
+        set(&disk.backstore().join("action/reset_ring"), RESET_WITH_BUSY)?;
+        disk.handler = Some(Handler::start(uio, size, block_length, device)?);
+        Ok(ManuallyDrop::into_inner(disk))
     }
 
     /// None: the kernel has no block device for it, for example because an administrator has deleted that.
@@ -83,15 +105,23 @@ impl ScsiDisk {
         set(&self.backstore().join("enable"), "1")
     }
 
-    fn serve(&mut self, block_length: u32, device: ScsiDevice) -> io::Result<()> {
+    /// Returns the UIO device and the size of its memory. Only one process can have it open.
+    fn open(&self) -> io::Result<(File, usize)> {
         let (class, name) = (Path::new("/sys/class/uio"), format!("/{}-lun{}/", self.host, self.lun));
         let read = |uio: &str, file| std::fs::read_to_string(class.join(uio).join(file));
         let uio = entries(class).find(|it| read(it, "name").is_ok_and(|it| it.contains(&name)));
         let uio = uio.ok_or_else(|| io::Error::other("the kernel has no UIO device for it"))?;
         let size = usize::from_str_radix(read(&uio, "maps/map0/size")?.trim().trim_start_matches("0x"), 16);
         let size = size.map_err(io::Error::other)?;
-        self.handler = Some(Handler::start(&Path::new("/dev").join(uio), size, block_length, device)?);
-        Ok(())
+        let deadline = Instant::now() + CLOSED_WITHIN;
+        loop {
+            match File::options().read(true).write(true).open(Path::new("/dev").join(&uio)) {
+                Err(error) if error.kind() == ErrorKind::ResourceBusy && Instant::now() < deadline => {
+                    std::thread::sleep(POLL);
+                }
+                opened => return Ok((opened?, size)),
+            }
+        }
     }
 
     /// The kernel probes a disk in the background. A rescan waits for the end of that, including the partitions.
@@ -144,16 +174,17 @@ impl Drop for ScsiDisk {
     }
 }
 
-/// Removes the disks of a process that was killed. Their commands fail: they may be from before a move of the profile.
-pub fn remove_abandoned(prefix: &str) {
+/// Removes the selected disks (`HOST-lunN`) of a process that was killed. Their commands fail: they may be from before
+/// a move of the profile.
+pub fn remove_abandoned(selected: impl Fn(&str) -> bool) {
     mount_configfs();
-    for name in entries(Path::new(BACKSTORES)).filter(|it| it.starts_with(prefix)) {
+    for name in entries(Path::new(BACKSTORES)).filter(|name| selected(name)) {
         let Some((host, Ok(lun))) = name.rsplit_once("-lun").map(|it| (it.0.to_owned(), it.1.parse())) else {
             continue;
         };
         let mut disk = ScsiDisk { host, lun, handler: None };
-        _ = set(&disk.backstore().join("action/reset_ring"), "2");
-        _ = disk.serve(512, Box::new(|_, _| ()));
+        _ = set(&disk.backstore().join("action/reset_ring"), RESET_WITH_ERROR);
+        disk.handler = disk.open().and_then(|(uio, size)| Handler::start(uio, size, 512, Box::new(|_, _| ()))).ok();
     }
 }
 

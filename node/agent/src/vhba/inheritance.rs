@@ -25,15 +25,16 @@ pub struct Owner {
 #[derive(Serialize, Deserialize)]
 pub struct Record {
     owner: Owner,
-    /// None: the record has a FUSE connection. Otherwise it has the device's pin.
-    device: Option<LoopDevice>,
+    /// None: the record has a FUSE connection. Otherwise it has a loop device's pin, or a SCSI disk's reservation key.
+    device: Option<Device>,
 }
 
 #[derive(Serialize, Deserialize)]
-pub struct LoopDevice {
+pub struct Device {
     pub lun: u16,
     pub path: PathBuf,
-    pub inode: u64,
+    /// Of a loop device's file. None: it is a SCSI disk.
+    pub inode: Option<u64>,
     pub size: u64,
     pub read_only: bool,
     pub volume: Volume,
@@ -52,11 +53,11 @@ pub struct Volume {
 #[derive(Default)]
 pub struct Inheritance {
     pub connections: Vec<Kept>,
-    pub devices: Vec<(LoopDevice, Kept)>,
+    pub devices: Vec<(Device, Kept)>,
 }
 
 impl Record {
-    pub fn describe(owner: &Owner, device: Option<LoopDevice>) -> Vec<u8> {
+    pub fn describe(owner: &Owner, device: Option<Device>) -> Vec<u8> {
         serde_json::to_vec(&Self { owner: owner.clone(), device }).expect("the paths come from text")
     }
 }
@@ -85,8 +86,15 @@ impl Inheritance {
                 _ => tracing::error!("cannot read a record of the previous device daemon; its disk fails"),
             }
         }
-        all.retain(|_, inheritance| !inheritance.connections.is_empty());
+        for Self { connections, devices } in all.values_mut() {
+            devices.retain(|(device, _)| device.inode.is_none() || !connections.is_empty());
+        }
+        all.retain(|_, inheritance| !inheritance.connections.is_empty() || inheritance.has_scsi_disks());
         all
+    }
+
+    pub fn has_scsi_disks(&self) -> bool {
+        self.devices.iter().any(|(device, _)| device.inode.is_none())
     }
 
     /// The units that the LUNs must prove to be before any request goes to them.
@@ -95,7 +103,7 @@ impl Inheritance {
     }
 
     pub fn labels(&self) -> BTreeMap<u16, Label> {
-        let label = |device: &LoopDevice| device.volume.label.map(|(offset, uuid)| Label { offset, uuid });
+        let label = |device: &Device| device.volume.label.map(|(offset, uuid)| Label { offset, uuid });
         self.devices.iter().filter_map(|(device, _)| Some((device.lun, label(device)?))).collect()
     }
 }
@@ -119,12 +127,15 @@ mod tests {
     }
 
     #[test]
-    fn a_device_is_inherited_with_its_volume_and_only_with_its_connection() {
+    fn a_device_is_inherited_with_its_volume_and_a_loop_device_only_with_its_connection() {
         let (connection, device) = (format!(r#"{{{OWNER},"device":null}}"#), format!("{{{OWNER},{DEVICE}}}"));
         let (owner, inheritance) = inherit(&[connection.clone(), device.clone()]).pop_first().unwrap();
         let (lun, unit) = inheritance.units().next().unwrap();
         assert_eq!((owner.bound_since, lun, unit.serial.as_str(), unit.fingerprint.as_str()), (9, 3, "11", "f0"));
         assert_eq!(inheritance.labels(), [(3, Label { offset: 1128, uuid: [1; 16] })].into());
+
+        let scsi_disk = device.replace("77", "null");
+        assert!(inherit(&[scsi_disk]).pop_first().unwrap().1.has_scsi_disks());
 
         let of_another_stay = connection.replace(":9", ":8");
         assert!(inherit(&[of_another_stay, device]).values().all(|inheritance| inheritance.devices.is_empty()));

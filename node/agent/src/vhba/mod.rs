@@ -9,7 +9,7 @@
 //! * Exports are there from the start on, as they were before ([`memory`]); their I/O waits for a home.
 //! * A vHBA that is no longer assigned finishes its work, then its exports go, then [`Vhbas::profiles`] lacks its
 //!   profile. Only then is a release acknowledged.
-//! * Loop devices are adopted from a daemon that was killed ([`inheritance`]). Each vHBA is a new incarnation to its
+//! * Device nodes are adopted from a daemon that was killed ([`inheritance`]). Each vHBA is a new incarnation to its
 //!   home, which first ends the predecessor's commands, and each volume is identified again.
 //! * When they are dropped, device nodes are flushed, exports go and the memory of them stays.
 
@@ -21,6 +21,7 @@ mod exports;
 mod files;
 mod inheritance;
 pub mod keeper;
+mod links;
 mod loops;
 mod memory;
 mod needs;
@@ -122,7 +123,6 @@ impl Vhbas {
             starts.push((adapter, remembered, inheritance));
         }
         drop(inherited);
-        remove_abandoned_disks(&common.machine_id);
         let mut vhbas = Self {
             rails: common.rails,
             data: common.data.clone(),
@@ -141,8 +141,10 @@ impl Vhbas {
         }
         // No new device can exist yet, because no vHBA has a home.
         let prefix = nodes::prefix(&vhbas.common.machine_id);
+        let is_abandoned = |name: &str| name.starts_with(&prefix) && !adopted.contains(name);
+        twinrail_storage::tcmu::remove_abandoned(is_abandoned);
         if (vhbas.common.settings.device_nodes || has_leftovers)
-            && let Err(error) = loops::clear(|name| name.starts_with(&prefix) && !adopted.contains(name))
+            && let Err(error) = loops::clear(is_abandoned)
         {
             tracing::warn!(%error, "cannot remove the device nodes left by a previous agent");
         }
@@ -151,7 +153,7 @@ impl Vhbas {
 
     /// Whether all block devices would wait for a successor if this process were killed now.
     pub fn survive(&self) -> bool {
-        !self.common.settings.scsi_disks && self.common.keeper.holds_all()
+        self.common.keeper.holds_all()
     }
 
     pub fn allow_polling(&self, allowed: bool) {
@@ -260,7 +262,8 @@ impl Vhbas {
             remembered: units,
             labels: inheritance.as_ref().map(Inheritance::labels).unwrap_or_default(),
             poll_permit: self.poll_permit.clone(),
-            scsi_disks: self.common.settings.scsi_disks,
+            scsi_disks: self.common.settings.scsi_disks
+                || inheritance.as_ref().is_some_and(Inheritance::has_scsi_disks),
         };
         match self.try_begin(adapter, &assigned, config, inheritance) {
             Ok((vhba, exporter, adopted)) => {
@@ -356,7 +359,8 @@ impl Running {
 
 /// Removes the SCSI disks of a killed device daemon. Their I/O hangs until then.
 pub fn remove_abandoned_disks(machine_id: &str) {
-    twinrail_storage::tcmu::remove_abandoned(&nodes::prefix(machine_id));
+    let prefix = nodes::prefix(machine_id);
+    twinrail_storage::tcmu::remove_abandoned(|name| name.starts_with(&prefix));
 }
 
 pub fn configured_timeouts(settings: &VhbaSettings) -> Option<Timeouts> {

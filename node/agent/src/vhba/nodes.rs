@@ -7,25 +7,25 @@
 //! A link beside the sockets has the same name each time: `FOLDER/lunM` to `/dev/loopN`. The link exists only while the
 //! device is pinned ([`super::pin`]), so it never leads to another disk. A device is flushed before it is removed.
 //!
-//! Loop devices outlive the process through the [keeper](super::keeper). Names of files and mounts carry this machine's
+//! Devices outlive the process through the [keeper](super::keeper). Names of files and mounts carry this machine's
 //! ID, so that exactly the leftovers which nobody has adopted are found.
 
 use std::collections::BTreeMap;
-use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::time::{Duration, Instant};
 
 use twinrail_proto::domain::AdapterId;
-use twinrail_storage::disks::{DiskState, Unit, Vhba};
+use twinrail_storage::disks::{DiskState, ReservationMemory, Unit, Vhba};
 use twinrail_storage::fuse::DiskFile;
 use twinrail_storage::tcmu::ScsiDisk;
 
 use super::closes::Closes;
 use super::files::{FileId, Files};
-use super::inheritance::{Inheritance, LoopDevice, Owner, Record, Volume};
+use super::inheritance::{Device, Inheritance, Owner, Record, Volume};
 use super::keeper::{Keeper, Kept};
+use super::links::{self, link_of};
 use super::pin::Pin;
 use super::procfs::is_mount_point;
 use super::{Assigned, Common, FLUSH_WITHOUT_DIRECTOR, loops, usage};
@@ -58,13 +58,13 @@ struct Node {
     read_only: bool,
     device: PathBuf,
     driver: Driver,
-    /// The record of a loop device for the next daemon.
+    /// The record for the next daemon.
     kept: Option<Kept>,
 }
 
 enum Driver {
     Loop { file: PathBuf, inode: u64, pin: Pin },
-    Scsi(ScsiDisk),
+    Scsi { disk: ScsiDisk, key: ReservationMemory },
 }
 
 impl Node {
@@ -100,20 +100,15 @@ impl Nodes {
         }
     }
 
-    /// Continues a previous daemon's loop devices, and submits their unanswered requests again. `vhba` must have started
+    /// Continues a previous daemon's devices, and submits their unanswered requests again. `vhba` must have started
     /// with the inherited units, and must have no home yet.
     pub fn adopt(&mut self, inheritance: Inheritance, vhba: &Vhba) {
         let disks = vhba.disks();
-        for (LoopDevice { lun, path: device, inode, size, read_only, volume: _ }, kept) in inheritance.devices {
-            let name = file_name(&self.owner, lun);
-            let file = self.files.folder().join(&name);
-            let Some(disk) = disks.get(&lun).filter(|_| loops::is_attached(&device, &file)) else { continue };
-            let generation = disk.generation;
-            let shown = DiskFile { name, size, read_only, device: vhba.disk(lun, generation) };
-            self.files.insert(FileId { generation, inode }, shown);
-            self.watch(lun, &device);
+        for (inherited, kept) in inheritance.devices {
+            let Some(state) = disks.get(&inherited.lun) else { continue };
+            let Some(driver) = self.adopt_driver(&inherited, &kept, state, vhba) else { continue };
+            let (Device { lun, path: device, size, read_only, .. }, generation) = (inherited, state.generation);
             tracing::info!(lun, ?device, "device node adopted");
-            let driver = Driver::Loop { file, inode, pin: Pin::adopt(Arc::clone(kept.files())) };
             self.devices.insert(lun, Node { generation, size, read_only, device, driver, kept: Some(kept) });
         }
         for connection in inheritance.connections {
@@ -122,11 +117,33 @@ impl Nodes {
             }
         }
         if !self.files.is_used() {
-            self.remove_all();
+            let loops = self.devices.iter().filter(|(_, node)| matches!(node.driver, Driver::Loop { .. }));
+            Vec::from_iter(loops.map(|(lun, _)| *lun)).into_iter().for_each(|lun| self.remove(lun, true));
         }
+        links::remove(&self.owner.folder, |link| {
+            self.devices.keys().all(|lun| link != link_of(&self.owner.folder, *lun))
+        });
     }
 
-    /// The source of its mount and the names of its devices' files, which [`loops::clear`] must leave alone.
+    fn adopt_driver(&mut self, inherited: &Device, kept: &Kept, state: &DiskState, vhba: &Vhba) -> Option<Driver> {
+        let (&Device { lun, ref path, inode, size, read_only, .. }, generation) = (inherited, state.generation);
+        let Some(inode) = inode else {
+            let key = ReservationMemory(Arc::clone(kept.files()));
+            vhba.remember_key(lun, generation, key.clone());
+            let block = state.unit.as_ref()?.facts.block_length;
+            let disk = ScsiDisk::adopt((&self.owner.name, lun), path, block, vhba.scsi_device(lun, generation))
+                .inspect_err(|error| tracing::error!(lun, device = ?path, %error, "cannot continue a SCSI disk"));
+            return Some(Driver::Scsi { disk: disk.ok()?, key });
+        };
+        let name = file_name(&self.owner, lun);
+        let file = Some(self.files.folder().join(&name)).filter(|file| loops::is_attached(path, file))?;
+        let shown = DiskFile { name, size, read_only, device: vhba.disk(lun, generation) };
+        self.files.insert(FileId { generation, inode }, shown);
+        self.watch(lun, path);
+        Some(Driver::Loop { file, inode, pin: Pin::adopt(Arc::clone(kept.files())) })
+    }
+
+    /// The source of its mount and the names of its devices, which the removal of leftovers must leave alone.
     pub fn names(&self) -> Vec<String> {
         let files = self.devices.keys().map(|lun| file_name(&self.owner, *lun));
         files.chain(self.files.is_used().then(|| self.owner.name.clone())).collect()
@@ -169,13 +186,16 @@ impl Nodes {
 
     fn record(&mut self, lun: u16, state: &DiskState) {
         let Some((node, volume)) = self.devices.get_mut(&lun).zip(Volume::of(state)) else { return };
-        let Driver::Loop { inode, pin, .. } = &node.driver else { return };
+        let (inode, files) = match &node.driver {
+            Driver::Loop { inode, pin, .. } => (Some(*inode), &pin.socket),
+            Driver::Scsi { key, .. } => (None, &key.0),
+        };
         let path = node.device.clone();
-        let device = LoopDevice { lun, path, inode: *inode, size: node.size, read_only: node.read_only, volume };
+        let device = Device { lun, path, inode, size: node.size, read_only: node.read_only, volume };
         let description = Record::describe(&self.owner, Some(device));
         match &mut node.kept {
-            Some(kept) => kept.update(description, &pin.socket),
-            None => node.kept = Some(self.keeper.keep(description, Arc::clone(&pin.socket))),
+            Some(kept) => kept.update(description, files),
+            None => node.kept = Some(self.keeper.keep(description, Arc::clone(files))),
         }
     }
 
@@ -232,7 +252,7 @@ impl Nodes {
         let shown = file(&self.owner, lun, node.generation, unit, vhba);
         let size = shown.size;
         match &node.driver {
-            Driver::Scsi(disk) if (size, shown.read_only) != (node.size, node.read_only) => {
+            Driver::Scsi { disk, .. } if (size, shown.read_only) != (node.size, node.read_only) => {
                 disk.rescan().map_err(|error| format!("cannot rescan {}: {error}", node.device.display()))?;
                 node.read_only = shown.read_only;
             }
@@ -255,19 +275,25 @@ impl Nodes {
             return Err(format!("block devices do not support {block}-byte blocks; use the NBD export instead"));
         }
         let (driver, device) = match self.scsi_disks {
-            true => {
-                ScsiDisk::create((&self.owner.name, lun), &unit.facts, SCSI_TIMEOUT, vhba.scsi_device(lun, generation))
-                    .map(|(disk, device)| (Driver::Scsi(disk), device))
-                    .map_err(|error| format!("cannot create a SCSI disk: {error}"))?
-            }
+            true => self
+                .make_scsi(lun, generation, unit, vhba)
+                .map_err(|error| format!("cannot create a SCSI disk: {error}"))?,
             false => self.make_loop(lun, generation, file(&self.owner, lun, generation, unit, vhba), block)?,
         };
         tracing::info!(lun, ?device, "device node created");
-        if let Err(error) = link(&self.owner.folder, lun, &device) {
+        if let Err(error) = links::create(&self.owner.folder, lun, &device) {
             tracing::warn!(lun, ?device, %error, "cannot create the symlink to a device node");
         }
         let (size, read_only) = (unit.facts.export("").size, unit.facts.write_protected);
         Ok(Node { generation, size, read_only, device, driver, kept: None })
+    }
+
+    fn make_scsi(&self, lun: u16, generation: u64, unit: &Unit, vhba: &Vhba) -> std::io::Result<(Driver, PathBuf)> {
+        let key = ReservationMemory::new()?;
+        vhba.remember_key(lun, generation, key.clone());
+        let (disk, device) =
+            ScsiDisk::create((&self.owner.name, lun), &unit.facts, SCSI_TIMEOUT, vhba.scsi_device(lun, generation))?;
+        Ok((Driver::Scsi { disk, key }, device))
     }
 
     fn make_loop(
@@ -302,7 +328,7 @@ impl Nodes {
         let mut detached = Vec::new();
         for (&lun, Node { device, driver, .. }) in &mut self.devices {
             match driver {
-                Driver::Scsi(disk) => detached.extend((disk.node().as_ref() != Some(device)).then_some(lun)),
+                Driver::Scsi { disk, .. } => detached.extend((disk.node().as_ref() != Some(device)).then_some(lun)),
                 Driver::Loop { file, pin, .. } => {
                     match (!pin.holds()).then(|| Pin::new(device, file, &link_of(&self.owner.folder, lun))) {
                         None => {}
@@ -357,27 +383,7 @@ fn detach(device: &Path, file: &Path) {
 /// was left.
 pub fn clear(folder: &Path) -> bool {
     // The pins of a killed process remove their links, but its dead FUSE mount stays.
-    let mut found = is_mount_point(&folder.join("disks"));
-    for entry in std::fs::read_dir(folder).into_iter().flatten().flatten() {
-        if entry.file_type().is_ok_and(|it| it.is_symlink()) {
-            let _gone = std::fs::remove_file(entry.path());
-            found = true;
-        }
-    }
-    found
-}
-
-fn link_of(folder: &Path, lun: u16) -> PathBuf {
-    folder.join(format!("lun{lun}"))
-}
-
-/// A killed agent has left its own.
-fn link(folder: &Path, lun: u16, device: &Path) -> std::io::Result<()> {
-    let link = link_of(folder, lun);
-    match std::fs::remove_file(&link) {
-        Err(error) if error.kind() != ErrorKind::NotFound => Err(error),
-        _ => std::os::unix::fs::symlink(device, link),
-    }
+    links::remove(folder, |_| true) || is_mount_point(&folder.join("disks"))
 }
 
 fn file_name(owner: &Owner, lun: u16) -> String {

@@ -18,6 +18,7 @@ use super::label::Access;
 use super::limits;
 use super::passthrough::Completion;
 use super::prepared::{Probe, Probes, Requested, is_probe};
+use super::reservation_memory::ReservationMemory;
 use super::status::{Counts, DiskState, Path};
 use super::unit::Unit;
 use crate::block::{Errno, Request};
@@ -169,6 +170,13 @@ impl<T> Engine<T> {
         self.identify_if_idle(now);
         if let Some(disk) = self.disks.get_mut(&lun).filter(|it| it.generation == generation) {
             disk.passthrough.submit(command, completion, now);
+        }
+    }
+
+    pub fn remember_key(&mut self, lun: u16, generation: u64, memory: ReservationMemory) {
+        if let Some(disk) = self.disks.get_mut(&lun).filter(|disk| disk.generation == generation) {
+            disk.passthrough.remember_in(memory);
+            self.changed = true;
         }
     }
 
