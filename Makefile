@@ -146,7 +146,7 @@ vhba-check: release
 	@$(if $(filter lio,$(ARRAY)),$(DEPS) guest)
 	@$(if $(filter lio,$(ARRAY)),TWINRAIL_LAB_EMULATED=1 target/release/guest run --timeout 14400 --) \
 		target/release/vhba-check --array $(ARRAY) --seed $(or $(SEED),$(CHECK_SEEDS)) --takeovers $(TAKEOVERS) \
-		$(if $(NO_QUORUM),--no-quorum) $(INTERFACE:%=--interface %)
+		$(if $(NO_QUORUM),--no-quorum) $(DAEMON_KILLS:%=--daemon-kills %) $(INTERFACE:%=--interface %)
 
 # MINUTES, SEED, FAULTS, ROUNDS, DIRECTORS, INVARIANTS, SCHEDULE, OLD_BINARY, REPORT: see `target/release/chaos --help`.
 chaos: release

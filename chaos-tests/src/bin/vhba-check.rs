@@ -18,6 +18,9 @@ struct Options {
     /// Takeovers for each seed.
     #[arg(long, default_value_t = 50)]
     takeovers: usize,
+    /// Also kill the device daemon this often, between and during the takeovers. The load then uses a loop device.
+    #[arg(long, default_value_t = 0, conflicts_with = "interface")]
+    daemon_kills: usize,
     /// The iSCSI target to use as the array.
     #[arg(long, value_enum, default_value_t = Make::Tgt)]
     array: Make,
@@ -50,15 +53,25 @@ fn run(options: &Options) -> Result<bool> {
     let _turn = remnants::turn()?;
     let mut clean = true;
     for &seed in &options.seed {
-        println!("seed {seed}, {} takeovers", options.takeovers);
+        println!("seed {seed}, {} takeovers, {} kills of the device daemon", options.takeovers, options.daemon_kills);
         let slowness = match options.array {
             Make::Lio => Slowness::for_the_guest(seed),
             _ if options.harsh => Slowness::harsh(seed),
             _ => Slowness::usual(seed),
         };
-        let Options { takeovers, skip_fence, no_quorum, array, interface, .. } = *options;
-        let options =
-            CheckOptions { seed, interface, takeovers, array, slowness, skip_fence, no_quorum, until_violation: false };
+        let Options { takeovers, daemon_kills, skip_fence, no_quorum, array, .. } = *options;
+        let interface = if daemon_kills > 0 { Interface::LoopDevice } else { options.interface };
+        let options = CheckOptions {
+            seed,
+            interface,
+            takeovers,
+            daemon_kills,
+            array,
+            slowness,
+            skip_fence,
+            no_quorum,
+            until_violation: false,
+        };
         let verdict = check::run(&options)?;
         println!("seed {seed}: {verdict}");
         clean &= verdict.is_clean();

@@ -4,6 +4,7 @@
 use anyhow::{Result, bail, ensure};
 use twinrail_lab::array::{Make, Slowness};
 use twinrail_lab::consistency::check::{CheckOptions, run};
+use twinrail_lab::consistency::verdict::Verdict;
 use twinrail_lab::remnants;
 use twinrail_lab::setting::setting;
 use twinrail_lab::storage::Interface;
@@ -22,9 +23,29 @@ fn nothing_acknowledged_is_lost_or_overwritten_through_takeovers_of_every_kind()
 
 /// `make test-all` has the same control without a cluster (`takeover::properties` in `failover`, `no-fence` in the simulator).
 #[test]
-#[ignore = "takes half a minute: `make test-long` runs it"]
+#[ignore = "takes two minutes: `make test-long` runs it"]
 fn without_a_fence_the_same_check_finds_late_writes() -> Result<()> {
-    needs_the_fence(Make::Tgt, Slowness::harsh)
+    needs_the_fence(Make::Tgt, Slowness::harsh)?;
+    ensure!(through_daemon_kills(false)?.is_clean(), "a kill of the device daemon has damaged the disk");
+    let control = through_daemon_kills(true)?;
+    ensure!(control.stale + control.lost > 0, "the kills of the device daemon prove nothing: {control}");
+    Ok(())
+}
+
+fn through_daemon_kills(skip_fence: bool) -> Result<Verdict> {
+    let _place = remnants::place()?;
+    let options = CheckOptions {
+        seed: 1,
+        interface: Interface::LoopDevice,
+        takeovers: 0,
+        daemon_kills: 40,
+        array: Make::Tgt,
+        slowness: Slowness::harsh(1),
+        skip_fence,
+        no_quorum: false,
+        until_violation: true,
+    };
+    run(&options).inspect(|verdict| println!("through kills of the device daemon: {verdict}"))
 }
 
 #[test]
@@ -38,6 +59,7 @@ pub fn stays_consistent_without_a_quorum(array: Make, slowness: Slowness) -> Res
         seed: 2,
         interface: Interface::LoopDevice,
         takeovers: 3,
+        daemon_kills: 0,
         array,
         slowness,
         skip_fence: false,
@@ -69,6 +91,7 @@ pub fn stays_consistent(array: Make, slowness: Slowness, takeovers: usize) -> Re
         seed: 1,
         interface: Interface::NbdSocket,
         takeovers,
+        daemon_kills: 0,
         array,
         slowness,
         skip_fence: false,
@@ -96,6 +119,7 @@ fn control(array: Make, slowness: fn(u64) -> Slowness, no_quorum: bool) -> Resul
             seed,
             interface: Interface::NbdSocket,
             takeovers,
+            daemon_kills: 0,
             array,
             slowness,
             skip_fence: true,

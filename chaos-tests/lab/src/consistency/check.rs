@@ -4,7 +4,7 @@ use std::any::Any;
 
 use anyhow::{Context, Result};
 
-use super::faults::{Takeover, series, take_over};
+use super::faults::{Takeover, kill_daemon, series, take_over};
 use super::load::Tally;
 use super::running::RunningLoad;
 use super::verdict::Verdict;
@@ -28,6 +28,8 @@ pub struct CheckOptions {
     pub seed: u64,
     pub interface: Interface,
     pub takeovers: usize,
+    /// Spread over the takeovers, each of which begins right after a kill. It needs a block device.
+    pub daemon_kills: usize,
     pub array: Make,
     pub slowness: Slowness,
     /// Directors do not fence: the check must then find stale reads, or it proves nothing.
@@ -80,13 +82,18 @@ fn start_array(lab: &Lab, cli: &Cli, options: &CheckOptions) -> Result<Box<dyn A
 }
 
 fn take_over_each(lab: &mut Lab, load: &RunningLoad, options: &CheckOptions) -> Result<Vec<Takeover>> {
-    let mut takeovers: Vec<Takeover> = Vec::new();
+    let (mut takeovers, mut kills) = (Vec::<Takeover>::new(), 0);
+    let is_over = || options.until_violation && load.shared.violations() > 0;
     for plan in series(options.seed).filter(|plan| !options.no_quorum || without_quorum::is_possible(plan.fault)) {
-        let over = options.until_violation && load.shared.violations() > 0;
-        if over || takeovers.len() == options.takeovers {
+        let number = takeovers.len() + 1;
+        let kills_due = options.daemon_kills.min(options.daemon_kills * number / options.takeovers.max(1));
+        while kills < kills_due && !is_over() {
+            kills += 1;
+            kill_daemon(lab, || load.progress()).with_context(|| format!("kill {kills} of the device daemon"))?;
+        }
+        if is_over() || takeovers.len() == options.takeovers {
             break;
         }
-        let number = takeovers.len() + 1;
         let done = match options.no_quorum {
             true => without_quorum::take_over(lab, plan, || load.progress()).map(Some),
             false => take_over(lab, plan, || load.progress()),

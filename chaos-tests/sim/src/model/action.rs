@@ -61,6 +61,7 @@ pub enum Action {
         server: ServerId,
         lost: bool,
     },
+    RestartDaemon(ServerId),
 
     Send(ServerId),
     PassUp(Place),
@@ -182,6 +183,9 @@ impl Failover {
                 actions.push(Action::RestartAgent { server, lost: true });
             }
         }
+        if state.spent.daemon_restarts < self.bounds.daemon_restarts {
+            actions.push(Action::RestartDaemon(server));
+        }
         if self.bounds.vnic && state.ups.len() < usize::from(self.bounds.ups) {
             actions.push(Action::Send(server));
         }
@@ -261,6 +265,7 @@ pub fn tell(state: &State, action: Action) -> String {
         Action::RestartAgent { server, lost: true } => {
             format!("the agent of {} restarts without its last saved state", s(server))
         }
+        Action::RestartDaemon(server) => format!("the device daemon of {} is replaced", s(server)),
         Action::Send(server) => format!("{} sends a frame", s(server)),
         Action::PassUp(frame) => {
             let it = state.ups[frame];

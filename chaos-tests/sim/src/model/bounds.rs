@@ -27,6 +27,8 @@ pub struct Bounds {
     /// Each director reaches only its own controller, so a login cannot end another director's session.
     pub own_controllers: bool,
     pub agent_restarts: u8,
+    /// The next device daemon repeats the unanswered write.
+    pub daemon_restarts: u8,
     /// An agent that restarts may find on its disk what was there before its last change.
     pub lost_saves: bool,
     /// Kernels carry the vNIC, and servers switch ahead of the commit.
@@ -57,6 +59,7 @@ impl Bounds {
         breaks: 0,
         own_controllers: false,
         agent_restarts: 0,
+        daemon_restarts: 0,
         lost_saves: false,
         ahead: false,
         late_words: false,

@@ -111,6 +111,7 @@ impl Failover {
             Action::Follow(server) => self.follow(&mut state, server),
             Action::Switch { server, to } => self.switch(&mut state, server, to),
             Action::Hear(word) => self.hear_word(&mut state, word),
+            Action::RestartDaemon(server) => self.restart_daemon(&mut state, server),
             Action::RestartAgent { server, lost } => self.restart_agent(&mut state, server, lost),
             Action::Send(server) => changed = self.send(&mut state, server),
             Action::PassUp(frame) => self.pass_up(&mut state, frame),

@@ -30,6 +30,17 @@ impl Failover {
         true
     }
 
+    /// The successor is another initiator to its home, and finds the unanswered write in the journal.
+    pub(super) fn restart_daemon(&self, state: &mut State, server: Id) {
+        state.spent.daemon_restarts += 1;
+        let it = state.server_mut(server);
+        it.life += 1;
+        it.attached = None;
+        if it.outstanding.is_some() {
+            self.seen.note(Event::WriteInherited);
+        }
+    }
+
     fn admitted_at(&self, state: &State, server: Id) -> Option<Attached> {
         let (home, epoch) = state.server(server).vhba_route()?;
         let it = state.director(home);

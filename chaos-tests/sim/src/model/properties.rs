@@ -61,6 +61,7 @@ named! { Event "event" {
     OldCommand "old-command" "a home rejects a command of another session",
     LateWrite "late-write" "the array executes a write whose session has ended",
     AgentRestarted "agent-restarted" "an agent restarts",
+    WriteInherited "write-inherited" "a device daemon is replaced while a write is unanswered",
     DirectorRestarted "director-restarted" "a director restarts with its initial tables",
     LateGrant "late-grant" "a grant arrives after its lease has expired",
     OldLeader "old-leader" "a deposed leader receives a lease request",

@@ -50,7 +50,7 @@ use Event::{
     GrantWaits, HomeAlive, LateGrant, LateWrite, LeaseEnded, LoginOverLogin, MovedByAgent, MovedByLease, MovedUnheard,
     NoLease, OldAssignment, OldCommand, OldLeader, OldLogin, Passed, PassedEarly, PassedFormer, PassedNext,
     PassedStandby, Refused, Replayed, ResetKills, Returned, SentWithoutAgent, ServerRefused, StaleSwitch, Switched,
-    UnderWay, UnderWayMove,
+    UnderWay, UnderWayMove, WriteInherited,
 };
 
 const FRAME_EVENTS: &[Event] =
@@ -266,6 +266,20 @@ pub const ALL: &[Scope] = &[
         events: &[MovedByAgent, MovedUnheard, Admitted],
         small: false,
     },
+    Scope {
+        name: "disk-daemon",
+        what: "like 'disk', plus a replacement of the device daemon",
+        kind: Kind::Failover(Bounds { daemon_restarts: 1, ..DISK }),
+        events: &[WriteInherited, Admitted, Replayed, LateWrite, ResetKills],
+        small: false,
+    },
+    Scope {
+        name: "disk-daemon-move",
+        what: "like 'disk-move', plus a replacement of the device daemon",
+        kind: Kind::Failover(Bounds { daemon_restarts: 1, ..DISK_MOVE }),
+        events: &[WriteInherited, MovedByAgent, MovedUnheard, Replayed],
+        small: false,
+    },
 ];
 
 /// What a run of a scope came to.
@@ -338,7 +352,7 @@ impl Proof {
                 failover(Bounds { breaks: 1, writes: 0, ..DISK }, Property::Admission)
             }
             Rule::CommandInstance => failover(Bounds { breaks: 1, home_changes: 0, ..DISK }, Property::Blocks),
-            Rule::Incarnation => failover(Bounds { agent_restarts: 1, home_changes: 0, ..DISK }, Property::Blocks),
+            Rule::Incarnation => failover(Bounds { daemon_restarts: 1, home_changes: 0, ..DISK }, Property::Blocks),
             Rule::LeaseFromAsking | Rule::DriftMargin | Rule::ElectionWait | Rule::QuorumRound => lease,
             Rule::GraceWait | Rule::LeaseAfterStart | Rule::LeaseAfterBoot => {
                 Self { rule, kind: Kind::Grace(GRACE), property: Property::OneServer }

@@ -262,6 +262,7 @@ pub struct Spent {
     pub lapses: u8,
     pub breaks: u8,
     pub agent_restarts: u8,
+    pub daemon_restarts: u8,
 }
 
 /// As the checker compares them, which knows states by their hashes.

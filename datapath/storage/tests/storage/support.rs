@@ -76,6 +76,7 @@ pub fn target_config(epoch: u64) -> TargetConfig {
         array: 1,
         credits: TargetConfig::DEFAULT_CREDITS,
         mask: BTreeSet::new(),
+        skip_fence: false,
     }
 }
 

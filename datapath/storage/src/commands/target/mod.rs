@@ -27,6 +27,7 @@
 
 mod admission;
 mod attachment;
+mod config;
 mod executions;
 mod fence_commands;
 mod functions;
@@ -41,16 +42,17 @@ use std::os::fd::BorrowedFd;
 
 use bytes::Bytes;
 use twinrail_datapath::Nanos;
-use twinrail_proto::domain::{AdapterId, Epoch, Name};
+use twinrail_proto::domain::Name;
+use twinrail_proto::rail::Incarnation;
 use twinrail_proto::rail::command::{
     Acknowledge, Body, Command as WireCommand, CommandNumber, Credits, Head, Notice, RefusalCause,
 };
-use twinrail_proto::rail::{ClusterTag, Incarnation};
 
 use super::{LinkId, Parcel, convert};
 use crate::san::{Report, Session, SessionEnd, Tag};
 use crate::scsi::{Lun, Response, Sense, SenseCode, Status, TaskAnswer};
 use admission::Admission;
+pub use config::TargetConfig;
 use executions::{Arrival, Executions, State};
 pub(crate) use fence_commands::parse_luns;
 pub use fence_commands::{BUSY_FOR, LIST_AGAIN};
@@ -60,29 +62,6 @@ pub use home::{RESET_WITHIN, is_shown};
 
 /// A command that has been with the SAN for so long makes the array a slow one: the agent is told, once for each.
 pub const SLOW: Nanos = 5_000_000_000;
-
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct TargetConfig {
-    pub cluster: ClusterTag,
-    pub adapter: AdapterId,
-    pub epoch: Epoch,
-    /// The server that the adapter is bound to.
-    pub server: Name,
-    /// Drawn at random for each target: an agent that meets another one in the same epoch knows that its commands are
-    /// not remembered.
-    pub instance: u64,
-    /// See [`crate::san::San::array`].
-    pub array: u32,
-    pub credits: Credits,
-    /// The numbers of the LUNs that the server gets; empty: of all that the SAN shows. Of the others the home wants nothing, not even a reset,
-    /// which would end what other initiators do there.
-    pub mask: BTreeSet<u16>,
-}
-
-impl TargetConfig {
-    /// As deep a queue as disks have, with requests of 256 KiB.
-    pub const DEFAULT_CREDITS: Credits = Credits { commands: 128, bytes: 32 << 20 };
-}
 
 /// What is to be done, in this order.
 #[derive(Clone, Debug, PartialEq)]

@@ -19,7 +19,7 @@ impl Target {
             return;
         }
         let predecessors = self.tags.values().any(|it| matches!(it.owner, Owner::Nobody));
-        if self.closed.is_some() || predecessors {
+        if self.closed.is_some() || predecessors && !self.config.skip_fence {
             return;
         }
         while let Some((number, asked)) = self.functions.first_waiting(|lun| self.admission.lets_manage(lun)) {

@@ -115,6 +115,7 @@ fn run(mut directors: [TcpTargets; 2], hears: &Receiver<Word>) {
                     server: name("s1"),
                     credits: TargetConfig::DEFAULT_CREDITS,
                     mask: BTreeSet::new(),
+                    skip_fence: false,
                 };
                 let mut target = Target::new(config, fenced_session(&*san));
                 target.admit(&shown(), monotonic_ns());

@@ -346,6 +346,7 @@ impl Home {
             array: san.array(wwpn),
             credits: self.wanted.credits,
             mask: self.wanted.mask.clone(),
+            skip_fence: place.skip_fence,
         };
         let mut target = Target::new(config, session);
         target.expect_luns(self.luns.clone());

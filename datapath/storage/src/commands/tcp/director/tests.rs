@@ -63,6 +63,7 @@ fn only_those_are_asked_to_whom_something_happened() {
                 array: 1,
                 credits: TargetConfig::DEFAULT_CREDITS,
                 mask: BTreeSet::new(),
+                skip_fence: false,
             };
             targets.insert(AdapterId(number), Target::new(config, Box::new(Arc::clone(&session)))).unwrap();
             session
