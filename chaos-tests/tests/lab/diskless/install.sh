@@ -10,6 +10,7 @@ mkdir system
 tar --extract --file "$("$source/chaos-tests/scripts/diskless-root")" --directory system
 cp packages/twinrail-diskless_*.deb system/tmp/package.deb
 chroot system dpkg --install /tmp/package.deb
+cp packages/twinrail_*.deb system/var/cache/twinrail.deb
 
 cd system/etc/systemd/system
 cat > shell.socket << 'END'

@@ -27,6 +27,14 @@ const MEMORY_PRESSURE: &str = "
     rm /var/large
     umount /mnt";
 
+/// Installs the program, whose libraries are only in the image, and waits until the device daemon runs it.
+const UPGRADE: &str = "
+    program=/run/initramfs/usr/bin/twinrail
+    ln $program /run/initramfs/former
+    dpkg --install --force-depends /var/cache/twinrail.deb
+    [ ! $program -ef /run/initramfs/former ]
+    until [ $program -ef /proc/$(busybox pidof twinrail-disks)/exe ]; do sleep 1; done";
+
 fn deploy(site: &Site<'_>) -> Result<String> {
     site.run(&format!("profile update {PROFILE} --service os"))?;
     site.boot_by(&format!("profile deploy {PROFILE} --server m1"))?;
@@ -134,6 +142,12 @@ fn a_failed_boot_is_reported_and_a_forgotten_machine_asks_again() -> Result<()> 
         site.await_running(0)?;
 
         site.shell("kill -KILL $(busybox pidof twinrail-disks)")?;
+        site.check_writer(&first)?;
+        site.shell(UPGRADE)?;
+        site.check_writer(&first)?;
+        site.await_running(0)?;
+
+        site.shell("kill -KILL $(busybox pidof twinrail-keeper twinrail-disks)")?;
         site.await_new_boot(&first)?;
         site.await_running(0)?;
 

@@ -10,7 +10,7 @@ use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::watch;
 use tokio::time::timeout;
 use twinrail_common::config::ServerConfig;
-use twinrail_common::process::{signals, systemd};
+use twinrail_common::process::signals;
 use twinrail_datapath::edge::tap::OpenTaps;
 use twinrail_proto::grpc::internal::v1::{HolderGreeting, HolderOrder, HolderReport};
 
@@ -73,10 +73,7 @@ pub fn run_device_daemon(config: ServerConfig, text: String) -> LocalBoxFuture<'
 fn take_place(config: &ServerConfig, common: &mut Common) -> io::Result<(UnixListener, UnixListener)> {
     let address = Address::of(&config.state_dir)?;
     let listeners = (address.listen()?, address.of_taps().listen()?);
-    // A diskless server resets itself when its root disk fails.
-    if !systemd::serves_root_disk() {
-        common.keeper = Keeper::open(Home { socket: address.of_keeper(), state_dir: config.state_dir.clone() })?;
-    }
+    common.keeper = Keeper::open(Home { socket: address.of_keeper(), state_dir: config.state_dir.clone() })?;
     Ok(listeners)
 }
 
