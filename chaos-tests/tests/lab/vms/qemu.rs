@@ -11,6 +11,7 @@ use twinrail_lab::{Lab, Layout, Process};
 use super::guest::Guest;
 use super::{WITHIN, block, boot_disk, is_on, layout, shell, start};
 use crate::harness::in_lab;
+use crate::vhba_crashes::upgrade_daemon;
 
 #[test]
 fn a_guest_boots_from_its_vhba_and_migrates_to_the_other_datapath() -> Result<()> {
@@ -26,6 +27,8 @@ fn a_guest_boots_from_its_vhba_and_migrates_to_the_other_datapath() -> Result<()
         let guest = Guest::booted(lab, "vm1")?;
         let transfer = lab.start_transfer(LAN_HOST_NAME, "transfer", LAN_HOST, guest.echo())?;
         lab.restart_agent("s1", "vm1", true)?;
+        upgrade_daemon(lab)?;
+        guest.verify_disk()?;
         let addresses = lab.script("s1", "ip -o address show tap025457000000; ip -o address show twr_v1")?;
         ensure!(addresses.is_empty(), "the server has {addresses}");
         // The server would answer ARP requests for any of its addresses.

@@ -53,8 +53,8 @@ const CRASHES: &str =
     "the server's device daemon `twinrail-disks` ends repeatedly, and disk I/O waits each time; see the agent's log";
 
 const NOT_REPLACED: &str = "the server's device daemon `twinrail-disks` still runs the previous program. It is replaced \
-                            when each vHBA has a director, unless the server has SCSI disks, virtual machines or NBD \
-                            clients. In that case, reboot the server when you can";
+                            when each vHBA has a director, unless an NBD client without `reconnect-delay` is \
+                            connected. In that case, stop or move that client when you can";
 
 const OUTDATED: &str = "the server's device daemon `twinrail-disks` is from an earlier release. It does not encrypt disk \
                         data, enforce permits, or protect disks without a mount from other writers and volumes. Reboot \

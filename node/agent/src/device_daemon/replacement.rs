@@ -33,10 +33,10 @@ impl Crashes {
     }
 }
 
-/// Whether to kill the daemon, unless an NBD client is connected. `report` is its latest.
+/// Whether to kill the daemon, unless an NBD client needs its connection. `report` is its latest.
 pub(super) fn should_replace(condition: Condition, order: &HolderOrder, report: &HolderReport) -> bool {
-    // A guest may connect at any moment, and its I/O fails while it is disconnected.
-    let is_harmless = report.survives && order.vhbas.iter().all(|vhba| vhba.vm_user.is_none());
+    // A successor would not know whether the guest of a live move has resumed.
+    let is_harmless = report.survives && order.vhbas.iter().all(|vhba| !vhba.prepared);
     // An upgrade can wait until the successor will find each home at once.
     let is_steady = report.order == order.number
         && report.vhbas.iter().all(is_attached)
@@ -98,12 +98,12 @@ mod tests {
             ("hangs", true),
             ("hangs behind detached", true),
             ("hangs not-kept", false),
-            ("hangs guest", false),
+            ("hangs prepared", false),
             ("detached", false),
             ("detached replaced", true),
             ("outdated", true),
             ("outdated not-kept", false),
-            ("outdated guest", false),
+            ("outdated prepared", false),
             ("outdated behind", false),
             ("outdated detached", false),
             ("outdated no-hello", false),
@@ -111,7 +111,7 @@ mod tests {
             let has = |fact| facts.contains(fact);
             let condition = Condition { hangs: has("hangs"), is_outdated: has("outdated"), keeps_crashing: false };
             let vhba = holder_order::Vhba {
-                vm_user: has("guest").then_some(1),
+                prepared: has("prepared"),
                 rail_b_up: (!has("no-hello")).then_some(true),
                 ..Default::default()
             };

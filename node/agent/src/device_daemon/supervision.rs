@@ -93,7 +93,7 @@ impl Supervisor {
         let report = self.reports.borrow().clone();
         let luns = report.vhbas.into_iter().flat_map(|vhba| vhba.luns);
         let exports = luns.filter(|lun| !lun.export.is_empty()).map(|lun| lun.export.into()).collect();
-        !has_clients(exports).await && self.devices_are_kept(address)
+        !has_impatient_clients(exports).await && self.devices_are_kept(address)
     }
 
     /// Kills a daemon that has hung since before this agent started. Only its keeper shows that its disks survive.
@@ -102,7 +102,7 @@ impl Supervisor {
         let report = HolderReport { survives: keeper::keeper_runs(&address.of_keeper()), ..HolderReport::default() };
         let may_kill = order.number != 0
             && should_replace(Condition { hangs: true, ..Condition::default() }, &order, &report)
-            && !has_clients(common.remembered_exports()).await;
+            && !has_impatient_clients(common.remembered_exports()).await;
         if may_kill
             && let Ok(Some(stream)) = address.connect().await
             && Connection::new(stream).peer().is_some_and(|pid| kill_process(pid, Signal::KILL).is_ok())
@@ -113,8 +113,8 @@ impl Supervisor {
     }
 }
 
-async fn has_clients(exports: Vec<PathBuf>) -> bool {
-    let probe = move || exports.iter().any(|export| !usage::uses(None, Some(export)).is_empty());
+async fn has_impatient_clients(exports: Vec<PathBuf>) -> bool {
+    let probe = move || exports.iter().any(|export| usage::needs_its_connection(export));
     tokio::task::spawn_blocking(probe).await.unwrap_or(true)
 }
 

@@ -95,6 +95,18 @@ pub fn clients(socket: &Path) -> usize {
     one_process_per_namespace("net").map(|it| read(it, "net/unix").lines().filter(is_client).count()).sum()
 }
 
+/// Whether a QEMU program was told to hold its I/O while it reconnects to the export.
+pub fn has_patient_client(socket: &Path) -> bool {
+    let socket = socket.to_string_lossy();
+    processes().any(|process| read(process, "cmdline").split('\0').any(|argument| is_patient(argument, &socket)))
+}
+
+/// QEMU's options for a disk are one argument, as `KEY=VALUE,…` or as JSON.
+fn is_patient(argument: &str, socket: &str) -> bool {
+    let delay = argument.split_once("reconnect-delay").map(|(_, rest)| rest.trim_start_matches(['=', '"', ':', ' ']));
+    argument.contains(socket) && delay.is_some_and(|delay| delay.starts_with(|digit| matches!(digit, '1'..='9')))
+}
+
 /// A line of `net/unix` has the reference count in field 2 and the state in field 6. An export keeps its end of a finished
 /// connection until the next client comes; that end is still in the connected state, but lacks the peer's reference.
 fn has_peer(line: &str) -> bool {
@@ -155,4 +167,22 @@ fn processes() -> impl Iterator<Item = u32> {
 /// Empty if the process has exited.
 fn read(process: u32, file: &str) -> String {
     String::from_utf8_lossy(&std::fs::read(format!("/proc/{process}/{file}")).unwrap_or_default()).into_owned()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_client_is_patient_with_a_delay_for_this_socket() {
+        for (argument, expected) in [
+            ("nbd,server.path=/run/a.sock,reconnect-delay=600", true),
+            (r#"{"driver":"nbd","server":{"type":"unix","path":"/run/a.sock"},"reconnect-delay":600}"#, true),
+            ("nbd,server.path=/run/a.sock,reconnect-delay=0", false),
+            ("nbd,server.path=/run/b.sock,reconnect-delay=600", false),
+            ("nbd,server.path=/run/a.sock", false),
+        ] {
+            assert_eq!(is_patient(argument, "/run/a.sock"), expected, "{argument}");
+        }
+    }
 }

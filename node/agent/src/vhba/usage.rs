@@ -1,6 +1,6 @@
 //! What uses a disk on this server, and how to write its cached data to the array.
 //!
-//! Both functions block, and work in any root process: they ask the kernel, not the device daemon.
+//! The functions block, and work in any root process: they ask the kernel, not the device daemon.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -53,6 +53,15 @@ pub fn uses(device: Option<&Path>, socket: Option<&Path>) -> Vec<Use> {
     let mut uses = device.map(device_uses).unwrap_or_default();
     uses.extend(socket.map(procfs::clients).filter(|count| *count > 0).map(Use::NbdClients));
     uses
+}
+
+/// Whether a client of the NBD socket might see an error if its connection ended.
+pub fn needs_its_connection(socket: &Path) -> bool {
+    match procfs::clients(socket) {
+        0 => false,
+        1 => !procfs::has_patient_client(socket),
+        _ => true,
+    }
 }
 
 /// Writes out every file system on the device, its partitions and the devices stacked on them, then the device's own

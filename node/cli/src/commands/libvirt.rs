@@ -61,7 +61,11 @@ fn disk(index: usize, vhba: &v1::Vhba, lun: &v1::VhbaLun) -> String {
     let block = lun.block_length;
     let children = [
         Some("<driver name='qemu' type='raw' cache='none' discard='unmap'/>".to_owned()),
-        Some(format!("<source protocol='nbd'><host transport='unix' socket='{}'/></source>", escape(&lun.export))),
+        Some("<source protocol='nbd'>".to_owned()),
+        Some(format!("  <host transport='unix' socket='{}'/>", escape(&lun.export))),
+        // The guest's I/O waits while the device daemon is replaced. libvirt before 9.2 ignores this.
+        Some("  <reconnect delay='600'/>".to_owned()),
+        Some("</source>".to_owned()),
         Some(format!("<target dev='vd{}' bus='virtio'/>", letters(index))),
         // virtio keeps only the first 20 bytes.
         Some(format!("<serial>lun{}-{}</serial>", lun.lun, vhba.name.rsplit('/').next().unwrap_or_default())),

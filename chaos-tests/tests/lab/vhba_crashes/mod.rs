@@ -1,4 +1,4 @@
-//! Loop devices outlive the device daemon, whether it crashes, hangs or is upgraded.
+//! Disks outlive the device daemon, whether it crashes, hangs or is upgraded.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -8,15 +8,17 @@ use rustix::process::{Pid, Signal, kill_process};
 use twinrail_lab::files::FileWriter;
 use twinrail_lab::fio::Fio;
 use twinrail_lab::peer::{nbd, qemu_io};
+use twinrail_lab::postgresql::PROGRAMS;
 use twinrail_lab::scenario::wait_until;
 use twinrail_lab::storage::{PROFILE, Storage, VHBA};
 use twinrail_lab::{Lab, Layout, Process, remnants};
 
 const WITHIN: Duration = Duration::from_secs(30);
+const PGBENCH: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/lab/vhba_crashes/pgbench.sh");
 
 #[test]
 fn disks_survive_their_daemon_but_not_a_move() -> Result<()> {
-    with_two_disks(|storage| {
+    with_disks(&[(1, 512), (2, 32)], |storage| {
         under_load(storage, |lab, load| {
             hang_without_an_agent(lab, load)?;
             upgrade(lab, load)?;
@@ -37,19 +39,29 @@ fn disks_survive_their_daemon_but_not_a_move() -> Result<()> {
 
 /// Part of a long test.
 pub fn disks_survive_200_crashes_and_20_upgrades() -> Result<()> {
-    with_two_disks(|storage| {
+    with_disks(&[(1, 512), (2, 32), (3, 512)], |storage| {
+        let (device, directory) =
+            (storage.lab.block_device(&storage.cli()?, 3)?, storage.lab.run_dir().join("database"));
+        let arguments = [&device.to_string_lossy(), &*directory.to_string_lossy(), PROGRAMS];
+        let mut pgbench = storage.lab.spawn("s1", "pgbench", Path::new(PGBENCH), &arguments)?;
+        wait_until(WITHIN, "the database", || Ok(storage.lab.log("pgbench")?.contains("pgbench begins")))?;
         under_load(storage, |lab, load| {
             (0..20).try_for_each(|_| upgrade(lab, load))?;
             (0..199).try_for_each(|_| crash(lab, load))?;
             crash_with_the_home(lab, load)
-        })
+        })?;
+        std::fs::write(directory.with_extension("stop"), "")?;
+        let (status, log) = (pgbench.wait(WITHIN)?, storage.lab.log("pgbench")?);
+        ensure!(status.success(), "{log}");
+        println!("{}", log.lines().last().unwrap_or_default());
+        Ok(())
     })
 }
 
-fn with_two_disks(test: impl FnOnce(&mut Storage) -> Result<()>) -> Result<()> {
+fn with_disks(luns: &[(u16, u64)], test: impl FnOnce(&mut Storage) -> Result<()>) -> Result<()> {
     let _place = remnants::place()?;
     let layout = Layout::with_servers(2).short_timeouts().with_loop_devices();
-    Storage::deployed(layout, None, &[(1, 512), (2, 32)])?.check(test)
+    Storage::deployed(layout, None, luns)?.check(test)
 }
 
 /// A file system on LUN 1, and verified direct I/O on LUN 2.
@@ -122,6 +134,13 @@ fn upgrade(lab: &mut Lab, load: &mut Load) -> Result<()> {
     let former = daemon(lab)?;
     install_again(lab)?;
     load.wait_for_successor(lab, former)
+}
+
+/// Upgrades s1, and waits until its agent has replaced the daemon.
+pub fn upgrade_daemon(lab: &mut Lab) -> Result<()> {
+    let former = daemon(lab)?;
+    install_again(lab)?;
+    wait_until(WITHIN, "the next daemon", || Ok(lab.device_daemon("s1")?.is_some_and(|pid| pid != former)))
 }
 
 /// Replaces the program's file and restarts the agent, as a package does.
