@@ -35,6 +35,9 @@ const UPGRADE: &str = "
     [ ! $program -ef /run/initramfs/former ]
     until [ $program -ef /proc/$(busybox pidof twinrail-disks)/exe ]; do sleep 1; done";
 
+/// BusyBox's `pidof` does not find a name of 15 characters.
+const KILL_BOTH: &str = "kill -KILL $(grep -lx twinrail-keeper /proc/[0-9]*/comm | cut -d/ -f3) $(busybox pidof twinrail-disks)";
+
 fn deploy(site: &Site<'_>) -> Result<String> {
     site.run(&format!("profile update {PROFILE} --service os"))?;
     site.boot_by(&format!("profile deploy {PROFILE} --server m1"))?;
@@ -147,7 +150,7 @@ fn a_failed_boot_is_reported_and_a_forgotten_machine_asks_again() -> Result<()> 
         site.check_writer(&first)?;
         site.await_running(0)?;
 
-        site.shell("kill -KILL $(busybox pidof twinrail-keeper twinrail-disks)")?;
+        site.shell(KILL_BOTH)?;
         site.await_new_boot(&first)?;
         site.await_running(0)?;
 
