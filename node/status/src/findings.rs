@@ -115,6 +115,7 @@ pub fn severity_of(reason: Reason) -> Severity {
     match reason {
         Reason::OldNameInConfiguration | Reason::TimingOverridden | Reason::LanPortHasAddress => Severity::Info,
         Reason::ServiceUnmonitored => Severity::Info,
+        Reason::DeviceDaemonHung => Severity::Critical,
         _ => Severity::Warning,
     }
 }

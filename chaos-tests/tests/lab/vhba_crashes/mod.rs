@@ -30,6 +30,9 @@ fn disks_survive_their_daemon_but_not_a_move() -> Result<()> {
             kill_process(hung, Signal::STOP)?;
             load.wait_for_successor(lab, hung)?;
             crash(lab, load)?;
+            wait_for_problem(lab, "ends repeatedly")?;
+            let is_ready = |profile: &serde_json::Value| profile["status"]["state"] == "PROFILE_STATE_READY";
+            lab.any_cli()?.wait_until(&format!("profile show {PROFILE}"), WITHIN, is_ready)?;
             wait_for_problem(lab, "ends repeatedly")
         })?;
         an_nbd_client_keeps_its_daemon(storage)?;
@@ -170,7 +173,7 @@ fn an_nbd_client_keeps_its_daemon(Storage { lab, .. }: &mut Storage) -> Result<(
     let former = daemon(lab)?;
     let connected = client(lab, "connected", &nbd(&lab.export(&lab.any_cli()?, 2)?), &["sleep 600000"])?;
     install_again(lab)?;
-    wait_for_problem(lab, "still runs the previous program")?;
+    wait_for_problem(lab, "lun2.sock lacks")?;
     kill_process(former, Signal::STOP)?;
     wait_for_problem(lab, "does not answer")?;
     ensure!(daemon(lab)? == former, "the client has lost its connection");

@@ -18,7 +18,7 @@ use twinrail_proto::grpc::internal::v1::{HolderGreeting, HolderOrder, HolderRepo
 
 use super::channels::Channels;
 use super::flush::flush_disks;
-use super::replacement::has_caught_up;
+use super::replacement::{Condition, has_caught_up};
 use super::settings;
 use super::socket::{ANSWERS_WITHIN, Address, Connection, greet};
 use super::supervision::Supervisor;
@@ -66,7 +66,8 @@ pub(super) async fn keep(
     let mut next_start = Instant::now();
     loop {
         let greeted = greet(&address).await;
-        supervisor.note(greeted.as_ref().is_err_and(|it| it.kind() != ErrorKind::PermissionDenied), false);
+        let hangs = greeted.as_ref().is_err_and(|error| error.kind() != ErrorKind::PermissionDenied);
+        supervisor.note(Condition { hangs, ..Condition::default() });
         let greeted = match greeted {
             Err(error) if error.kind() != ErrorKind::PermissionDenied => {
                 tracing::warn!(%error, "cannot contact the device daemon");
@@ -177,7 +178,7 @@ async fn stay_connected(
         () = supervisor.supervise(address, pid) => {}
     }
     if !supervisor.devices_are_kept(address) {
-        tracing::error!("applications have lost the disks of the device daemon");
+        tracing::error!("no keeper has held the disks of the device daemon; any that were in use have failed");
         channels.report(HolderReport::default());
     }
 }

@@ -35,6 +35,7 @@ use tokio::task::JoinSet;
 use twinrail_datapath::edge::tap::{OpenTaps, TapDevices};
 use twinrail_proto::domain::{Name, Rail, RailAddresses};
 use twinrail_proto::grpc::internal::v1::{HolderOrder, HolderReport, device_report};
+use twinrail_proto::grpc::v1::Reason;
 
 use super::vhba::Common;
 use super::vhba::keeper::end_keeper;
@@ -52,9 +53,7 @@ const HANGS: &str =
 const CRASHES: &str =
     "the server's device daemon `twinrail-disks` ends repeatedly, and disk I/O waits each time; see the agent's log";
 
-const NOT_REPLACED: &str = "the server's device daemon `twinrail-disks` still runs the previous program. It is replaced \
-                            when each vHBA has a director, unless an NBD client without `reconnect-delay` is \
-                            connected. In that case, stop or move that client when you can";
+const NOT_REPLACED: &str = "the server's device daemon `twinrail-disks` still runs the previous program";
 
 const OUTDATED: &str = "the server's device daemon `twinrail-disks` is from an earlier release. It does not encrypt disk \
                         data, enforce permits, or protect disks without a mount from other writers and volumes. Reboot \
@@ -135,8 +134,12 @@ impl DeviceDaemon {
 
     pub fn reports(&self) -> Vec<device_report::Device> {
         let mut vhbas = self.reports.borrow().vhbas.clone();
-        if let Some(problem) = self.problem() {
-            vhbas.iter_mut().for_each(|it| it.problem.clone_from(&problem));
+        let Condition { hangs, has_just_crashed, .. } = *self.condition.borrow();
+        if let Some(problem) = self.problem().filter(|_| hangs || has_just_crashed) {
+            for vhba in &mut vhbas {
+                vhba.problem.clone_from(&problem);
+                vhba.set_reason(Reason::DeviceDaemonHung);
+            }
         }
         vhbas
     }
@@ -156,9 +159,16 @@ impl DeviceDaemon {
     /// A daemon outlives the upgrade of its agent. Only one of this release sets `lun_rules`.
     pub fn outdated(&self) -> Option<String> {
         let report = self.reports.borrow();
-        let text =
-            if report.lun_rules { self.condition.borrow().is_outdated.then_some(NOT_REPLACED)? } else { OUTDATED };
-        (!report.vhbas.is_empty()).then(|| text.to_owned())
+        let text = match &*self.condition.borrow() {
+            _ if !report.lun_rules => OUTDATED.to_owned(),
+            Condition { is_outdated: false, .. } => return None,
+            Condition { needed_export: Some(socket), .. } => format!(
+                "{NOT_REPLACED}, because the client of {} lacks QEMU's `reconnect-delay`. Stop or move that client when you can",
+                socket.display()
+            ),
+            _ => format!("{NOT_REPLACED}. It is replaced when each vHBA has a director, and no live move is prepared"),
+        };
+        (!report.vhbas.is_empty()).then_some(text)
     }
 
     pub fn pending_settings(&self) -> Option<String> {

@@ -1,6 +1,7 @@
 //! When the agent replaces a device daemon, and when the successor has caught up. No I/O.
 
 use std::collections::VecDeque;
+use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 use twinrail_proto::grpc::internal::v1::{HolderOrder, HolderReport, device_report};
@@ -9,14 +10,19 @@ use twinrail_proto::rail::command::RefusalCause;
 /// A daemon that has ended this often within [`CRASH_WINDOW`] is a problem.
 const REPEATED_CRASHES: usize = 5;
 const CRASH_WINDOW: Duration = Duration::from_secs(60);
+/// A daemon that has run for this long serves its disks, however often others have crashed.
+const RECOVERS_WITHIN: Duration = Duration::from_secs(2);
 
 /// What the agent has observed about the daemon.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Condition {
     pub hangs: bool,
     pub keeps_crashing: bool,
+    pub has_just_crashed: bool,
     /// It runs another program file than the agent.
     pub is_outdated: bool,
+    /// The NBD socket whose client prevents its replacement.
+    pub needed_export: Option<PathBuf>,
 }
 
 #[derive(Default)]
@@ -28,13 +34,17 @@ impl Crashes {
         self.0.truncate(REPEATED_CRASHES);
     }
 
+    pub fn is_recent(&self, now: Instant) -> bool {
+        self.0.front().is_some_and(|latest| now - *latest < RECOVERS_WITHIN)
+    }
+
     pub fn are_repeated(&self, now: Instant) -> bool {
         self.0.get(REPEATED_CRASHES - 1).is_some_and(|oldest| now - *oldest < CRASH_WINDOW)
     }
 }
 
 /// Whether to kill the daemon, unless an NBD client needs its connection. `report` is its latest.
-pub(super) fn should_replace(condition: Condition, order: &HolderOrder, report: &HolderReport) -> bool {
+pub(super) fn should_replace(condition: &Condition, order: &HolderOrder, report: &HolderReport) -> bool {
     // A successor would not know whether the guest of a live move has resumed.
     let is_harmless = report.survives && order.vhbas.iter().all(|vhba| !vhba.prepared);
     // An upgrade can wait until the successor will find each home at once.
@@ -109,14 +119,14 @@ mod tests {
             ("outdated no-hello", false),
         ] {
             let has = |fact| facts.contains(fact);
-            let condition = Condition { hangs: has("hangs"), is_outdated: has("outdated"), keeps_crashing: false };
+            let condition = Condition { hangs: has("hangs"), is_outdated: has("outdated"), ..Condition::default() };
             let vhba = holder_order::Vhba {
                 prepared: has("prepared"),
                 rail_b_up: (!has("no-hello")).then_some(true),
                 ..Default::default()
             };
             let order = HolderOrder { number: 2, vhbas: vec![vhba], ..HolderOrder::default() };
-            assert_eq!(should_replace(condition, &order, &report(facts)), expected, "{facts}");
+            assert_eq!(should_replace(&condition, &order, &report(facts)), expected, "{facts}");
         }
     }
 
@@ -143,6 +153,7 @@ mod tests {
         (0..4).for_each(|second| crashes.add(at(second)));
         assert!(!crashes.are_repeated(at(4)));
         crashes.add(at(4));
+        assert!(crashes.is_recent(at(5)) && !crashes.is_recent(at(6)));
         assert!(crashes.are_repeated(at(59)));
         assert!(!crashes.are_repeated(at(60)));
     }

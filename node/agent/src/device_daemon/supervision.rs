@@ -37,9 +37,12 @@ impl Supervisor {
         }
     }
 
-    pub fn note(&self, hangs: bool, is_outdated: bool) {
-        let condition = Condition { hangs, is_outdated, keeps_crashing: self.crashes.are_repeated(Instant::now()) };
-        let before = self.condition.send_replace(condition);
+    /// Adds what is known of crashes to the observation.
+    pub fn note(&self, observed: Condition) {
+        let (now, hangs) = (Instant::now(), observed.hangs);
+        let (keeps_crashing, has_just_crashed) = (self.crashes.are_repeated(now), self.crashes.is_recent(now));
+        let condition = Condition { keeps_crashing, has_just_crashed, ..observed };
+        let before = self.condition.send_replace(condition.clone());
         if before.hangs != hangs {
             tracing::warn!("the device daemon {}", if hangs { "does not answer" } else { "answers again" });
         }
@@ -50,13 +53,13 @@ impl Supervisor {
 
     pub fn note_crash(&mut self) {
         self.crashes.add(Instant::now());
-        self.note(false, false);
+        self.note(Condition::default());
     }
 
     /// The agent runs without a daemon from now on.
     pub fn retire(mut self) {
         self.crashes = Crashes::default();
-        self.note(false, false);
+        self.note(Condition::default());
     }
 
     /// Returns when it has killed the daemon. `pid` is None if that is in another PID namespace.
@@ -66,8 +69,9 @@ impl Supervisor {
             // A daemon that has its agent answers that it is busy.
             let hangs = greet(address).await.is_err();
             let is_outdated = pid.is_some_and(runs_another_program);
-            let condition = Condition { hangs, is_outdated, ..Condition::default() };
-            if self.may_kill(condition, address).await && pid.is_some_and(|pid| kill_process(pid, Signal::KILL).is_ok())
+            let mut condition = Condition { hangs, is_outdated, ..Condition::default() };
+            if self.may_kill(&mut condition, address).await
+                && pid.is_some_and(|pid| kill_process(pid, Signal::KILL).is_ok())
             {
                 tracing::warn!(hangs, is_outdated, "replacing the device daemon");
                 if hangs {
@@ -75,7 +79,7 @@ impl Supervisor {
                 }
                 return;
             }
-            self.note(hangs, is_outdated);
+            self.note(condition);
         }
     }
 
@@ -86,14 +90,15 @@ impl Supervisor {
         report.survives && (!has_devices || keeper::keeper_runs(&address.of_keeper()))
     }
 
-    async fn may_kill(&self, condition: Condition, address: &Address) -> bool {
+    async fn may_kill(&self, condition: &mut Condition, address: &Address) -> bool {
         if !should_replace(condition, &self.orders.borrow(), &self.reports.borrow()) {
             return false;
         }
         let report = self.reports.borrow().clone();
         let luns = report.vhbas.into_iter().flat_map(|vhba| vhba.luns);
         let exports = luns.filter(|lun| !lun.export.is_empty()).map(|lun| lun.export.into()).collect();
-        !has_impatient_clients(exports).await && self.devices_are_kept(address)
+        condition.needed_export = find_needed(exports).await;
+        condition.needed_export.is_none() && self.devices_are_kept(address)
     }
 
     /// Kills a daemon that has hung since before this agent started. Only its keeper shows that its disks survive.
@@ -101,8 +106,8 @@ impl Supervisor {
         let order = self.orders.borrow().clone();
         let report = HolderReport { survives: keeper::keeper_runs(&address.of_keeper()), ..HolderReport::default() };
         let may_kill = order.number != 0
-            && should_replace(Condition { hangs: true, ..Condition::default() }, &order, &report)
-            && !has_impatient_clients(common.remembered_exports()).await;
+            && should_replace(&Condition { hangs: true, ..Condition::default() }, &order, &report)
+            && find_needed(common.remembered_exports()).await.is_none();
         if may_kill
             && let Ok(Some(stream)) = address.connect().await
             && Connection::new(stream).peer().is_some_and(|pid| kill_process(pid, Signal::KILL).is_ok())
@@ -113,9 +118,10 @@ impl Supervisor {
     }
 }
 
-async fn has_impatient_clients(exports: Vec<PathBuf>) -> bool {
-    let probe = move || exports.iter().any(|export| usage::needs_its_connection(export));
-    tokio::task::spawn_blocking(probe).await.unwrap_or(true)
+/// The first NBD socket whose client might see an error if the daemon were killed.
+async fn find_needed(exports: Vec<PathBuf>) -> Option<PathBuf> {
+    let probe = move || exports.into_iter().find(|export| usage::needs_its_connection(export));
+    tokio::task::spawn_blocking(probe).await.expect("a probe does not panic")
 }
 
 /// A package replaces the program's file, while a process keeps the one that it started with.

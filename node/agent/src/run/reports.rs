@@ -66,12 +66,8 @@ impl Runner {
             let carrier = self.datapaths.of(*id);
             device_report::Device { adapter: id.0, problem: text, reason, carrier, ..Default::default() }
         });
-        let mut vhbas = self.daemon.reports();
-        if self.daemon.problem().is_some() {
-            vhbas.iter_mut().for_each(|it| it.set_reason(Reason::DeviceDaemonHung));
-        }
         let problems = self.machine_problems();
-        let devices: Vec<_> = vnics.chain(vhbas).collect();
+        let devices: Vec<_> = vnics.chain(self.daemon.reports()).collect();
         DeviceReport {
             prepared: self.arrivals.reports(&devices),
             devices,

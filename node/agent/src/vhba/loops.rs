@@ -57,13 +57,13 @@ pub fn clear(is_left: impl Fn(&str) -> bool) -> Result<(), LoopError> {
     // `losetup --list` would ask each file's server, and wait for one that is being replaced.
     for name in stack::entries(Path::new("/sys/block")) {
         if stack::backing_file(&name).is_some_and(|file| is_left(file_name(&file))) {
-            tracing::info!(device = name, "detaching a loop device left by a previous agent");
+            tracing::info!(device = name, "detaching a loop device left by a previous device daemon");
             detach(&Path::new("/dev").join(name))?;
         }
     }
     let mounts = std::fs::read_to_string("/proc/self/mountinfo").unwrap_or_default();
     for folder in mounts_of(&mounts, is_left) {
-        tracing::info!(folder, "unmounting a FUSE file system left by a previous agent");
+        tracing::info!(folder, "unmounting a FUSE file system left by a previous device daemon");
         unmount(Path::new(folder))?;
     }
     Ok(())

@@ -146,7 +146,7 @@ impl Vhbas {
         if (vhbas.common.settings.device_nodes || has_leftovers)
             && let Err(error) = loops::clear(is_abandoned)
         {
-            tracing::warn!(%error, "cannot remove the device nodes left by a previous agent");
+            tracing::warn!(%error, "cannot remove the device nodes left by a previous device daemon");
         }
         vhbas
     }

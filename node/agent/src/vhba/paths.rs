@@ -1,5 +1,6 @@
 //! The file paths of a vHBA's exports.
 
+use std::os::unix::fs::FileTypeExt;
 use std::path::{Path, PathBuf};
 
 /// A unix socket address holds 107 bytes. The temporary name adds a dot and the process ID, up to nine bytes.
@@ -36,8 +37,13 @@ pub fn socket(folder: &Path, lun: u16) -> Result<PathBuf, PathError> {
     }
 }
 
-/// Removes the vHBA's directory and its profile's, as far as they are empty.
+/// Removes the sockets of a killed daemon, and then the vHBA's directory and its profile's, as far as they are empty.
 pub fn clear(folder: &Path) {
+    for entry in std::fs::read_dir(folder).into_iter().flatten().flatten() {
+        if entry.file_type().is_ok_and(|kind| kind.is_socket()) {
+            _ = std::fs::remove_file(entry.path());
+        }
+    }
     for it in [Some(folder), folder.parent()].into_iter().flatten() {
         if std::fs::remove_dir(it).is_err() {
             return;
@@ -58,6 +64,7 @@ mod tests {
         assert!(!long.exists());
         let good = folder.path().join("web/fc0");
         assert_eq!(socket(&good, 7).unwrap(), good.join("lun7.sock"));
+        std::os::unix::net::UnixListener::bind(good.join("lun7.sock")).unwrap();
         clear(&good);
         assert!(!folder.path().join("web").exists() && folder.path().exists());
     }
