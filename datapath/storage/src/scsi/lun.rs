@@ -49,17 +49,14 @@ impl Lun {
         self.0
     }
 
-    /// The plain number of a single-level LUN in peripheral (bus 0) or flat addressing; None: of another form.
+    /// The plain number of a single-level LUN in peripheral or flat addressing; None: of another form. LIO writes numbers
+    /// above 255 into the bus field, and Linux reads them so.
     pub fn number(self) -> Option<u16> {
         let [first, second, rest @ ..] = self.0;
         if rest != [0; 6] {
             return None;
         }
-        match first >> 6 {
-            PERIPHERAL if first == 0 => Some(u16::from(second)),
-            FLAT => Some(u16::from_be_bytes([first & 0x3f, second])),
-            _ => None,
-        }
+        matches!(first >> 6, PERIPHERAL | FLAT).then(|| u16::from_be_bytes([first & 0x3f, second]))
     }
 }
 
@@ -107,9 +104,9 @@ mod tests {
             ("255", [0, 0xff, 0, 0, 0, 0, 0, 0], Some(255)),
             ("256", [0x41, 0, 0, 0, 0, 0, 0, 0], Some(256)),
             ("16383", [0x7f, 0xff, 0, 0, 0, 0, 0, 0], Some(16383)),
-            // Flat addressing of a small number; bus 1; a second level; a well-known unit.
+            // Flat addressing of a small number; LIO's LUN 300; a second level; a well-known unit.
             ("4005000000000000", [0x40, 5, 0, 0, 0, 0, 0, 0], Some(5)),
-            ("0105000000000000", [1, 5, 0, 0, 0, 0, 0, 0], None),
+            ("012c000000000000", [1, 0x2c, 0, 0, 0, 0, 0, 0], Some(300)),
             ("0005000100000000", [0, 5, 0, 1, 0, 0, 0, 0], None),
             ("c101000000000000", [0xc1, 1, 0, 0, 0, 0, 0, 0], None),
         ] {
