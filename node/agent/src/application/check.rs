@@ -12,6 +12,7 @@ use tokio::time::{Instant, timeout_at};
 use twinrail_common::config::{CheckConfig, CheckTarget};
 use twinrail_datapath::reset_inherited_settings;
 
+use super::backlog::is_left_waiting;
 use super::command::{Ending, after, run_tool};
 use super::http_get::get;
 use super::network::Network;
@@ -60,7 +61,15 @@ pub async fn run(
             let socket = SocketAddr::new(address, port);
             let connected =
                 timeout_at(deadline, connect(surroundings.network, &[socket])).await.map_err(|_| silent(&socket))?;
-            connected.map(|stream| local_peer(&stream)).map_err(|error| not_connected(&socket, &error))
+            let mut stream = connected.map_err(|error| not_connected(&socket, &error))?;
+            let peer = local_peer(&stream);
+            match is_left_waiting(&mut stream, surroundings.network, deadline).await {
+                true => Err(Failure::Service(format!(
+                    "no process accepted the connection to {socket} within {} s",
+                    limit.as_secs()
+                ))),
+                false => Ok(peer),
+            }
         }
         CheckTarget::Url(url) => {
             let sockets = resolve(&url, deadline).await?;
@@ -142,7 +151,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_url_needs_a_good_final_status_and_a_port_only_a_connection() {
+    async fn a_url_needs_a_good_final_status() {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let port = listener.local_addr().unwrap().port();
         let url = format!("url = 'http://{{address}}:{port}/health?all'\nstarting_status = 425");
@@ -172,7 +181,18 @@ mod tests {
             assert!(verdict.starts_with(kind) && verdict.contains(words), "{response:.50}: {verdict}");
         }
         assert!(check(&format!("{url}\ntimeout_s = 1")).await.ends_with("did not answer within 1 s"));
-        assert_eq!(check(&format!("port = {port}")).await, "passed");
+    }
+
+    #[tokio::test]
+    async fn a_port_needs_a_process_that_accepts_the_connection() {
+        for (address, closes) in [("127.0.0.1:0", true), ("127.0.0.1:0", false), ("[::]:0", false)] {
+            let listener = TcpListener::bind(address).await.unwrap();
+            let keys = format!("port = {}", listener.local_addr().unwrap().port());
+            let accept = async { listener.accept().await.ok().filter(|_| !closes) };
+            assert_eq!(tokio::join!(check(&keys), accept).0, "passed");
+            let verdict = check(&format!("{keys}\ntimeout_s = 1")).await;
+            assert!(verdict.starts_with("failed: no process accepted"), "{address}: {verdict}");
+        }
     }
 
     #[tokio::test]

@@ -17,6 +17,7 @@
 
 mod address_keeper;
 pub mod addresses;
+mod backlog;
 mod catalog;
 mod cgroup;
 mod check;
