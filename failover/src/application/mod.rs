@@ -20,6 +20,7 @@
 //! | a permit or a device is missing | `Rest` |
 //! | a file system has failed, and its disk answers | a stop, `DropMounts`, within a limit |
 //! | otherwise | `StopUnmanaged`, `ConfigureAddresses`, `Mount` |
+//! | in maintenance, a mount or a start is due that no operator has asked for | `Rest` |
 //! | the service has failed | a stop or `Rest`: see `supervisor::failures` |
 //! | the service is not started, and its dependencies run | `Start`, `Monitor` |
 
@@ -46,6 +47,7 @@ pub mod reason {
     pub const CHECK_FAILED: &str = "REASON_CHECK_FAILED";
     pub const CLAIM_PENDING: &str = "REASON_CLAIM_PENDING";
     pub const LIVE_MOVE_PREPARED: &str = "REASON_LIVE_MOVE_PREPARED";
+    pub const MOUNT_FAILED: &str = "REASON_MOUNT_FAILED";
     pub const NO_PERMIT: &str = "REASON_NO_PERMIT";
     pub const RECOVERY_EXHAUSTED: &str = "REASON_RECOVERY_EXHAUSTED";
     pub const SERVICE_FAILED: &str = "REASON_SERVICE_FAILED";
@@ -57,7 +59,7 @@ pub mod reason {
         "REASON_DEVICE_FAILED",
         "REASON_LUN_EXPORT_FAILED",
         "REASON_ADDRESS_FAILED",
-        "REASON_MOUNT_FAILED",
+        MOUNT_FAILED,
         "REASON_APPLICATION_UNKNOWN",
         "REASON_APPLICATION_IN_USE",
         "REASON_UNIT_UNMANAGED",
@@ -240,6 +242,8 @@ pub struct History {
     pub restarts: u32,
     /// The last request of an operator that was carried out: see [`Goal::started_at`].
     pub started_at: u64,
+    /// That request has not led to a start yet.
+    pub is_start_requested: bool,
 }
 
 /// What the server reports to the directors.

@@ -453,3 +453,27 @@ fn a_failure_is_not_charged_while_a_dependency_may_be_down() {
     bench.run(60);
     assert!(bench.report().condition.is_exhausted, "now the failure is the service's own");
 }
+
+#[test]
+fn in_maintenance_only_an_operator_starts_or_mounts() {
+    let is_command =
+        |name: &str| ["a restart", "a new binding", "a stop and a start", "an abandoned move"].contains(&name);
+    let lost_device: (&str, Event) = ("a lost mount", |bench| {
+        bench.machine.process = Process::None;
+        bench.machine.file_system = FileSystem::Unmounted;
+    });
+    for (name, event) in EVENTS.into_iter().chain([lost_device]) {
+        let mut bench = Bench::running(Goal { maintenance: true, ..GOAL });
+        event(&mut bench);
+        let was_mounted = bench.machine.file_system == FileSystem::Mounted;
+        bench.run(30);
+        bench.machine.kill_agent();
+        bench.machine.start_agent();
+        bench.run(RUNS_WITHIN);
+        assert_eq!(bench.count(Action::Start), usize::from(is_command(name)), "{name}");
+        assert!(was_mounted || is_command(name) || bench.machine.file_system != FileSystem::Mounted, "{name}");
+        bench.change(|goal| (goal.started_at, goal.restarted_at) = (9, 9));
+        bench.run(2 * TIMEOUTS.command.as_secs());
+        assert!(bench.works(), "{name}");
+    }
+}

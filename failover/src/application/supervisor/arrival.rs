@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::{Flow, Halt, Supervisor};
 use crate::application::StepName::{self, Addresses, Devices, Mounts, Start, Stop};
-use crate::application::{Action, Goal, Health, Host, Outcome, Problem, Progress, problem, reason};
+use crate::application::{Action, Goal, Health, History, Host, Outcome, Problem, Progress, problem, reason};
 
 /// Longer than a vHBA's takeover at a slow array.
 const DEVICES_WITHIN: Duration = Duration::from_secs(30);
@@ -25,7 +25,7 @@ impl Supervisor {
         self.repair_mounts(goal)?;
         self.stop_unmanaged_unit(goal, host)?;
         let refusal = self.arrive_addresses(host)?;
-        let arrived = self.arrive_mounts(host).and_then(|()| self.arrive_service(goal, host));
+        let arrived = self.arrive_mounts(goal, host).and_then(|()| self.arrive_service(goal, host));
         // Reported last, so that the directors can tell whether everything else works.
         if let Some(refusal) = refusal.filter(|_| matches!(arrived, Ok(()) | Err(Halt::Failed))) {
             self.fail(Addresses, refusal);
@@ -45,6 +45,7 @@ impl Supervisor {
             }
             self.failures.reset_limits();
             self.record.history.started_at = goal.started_at;
+            self.record.history.is_start_requested = true;
         }
         Ok(())
     }
@@ -98,7 +99,22 @@ impl Supervisor {
         }
     }
 
-    fn arrive_mounts(&mut self, host: &Host) -> Flow {
+    /// In maintenance, an operator may be working on the data, so only a request mounts or starts anything again. The
+    /// system of a diskless server is mounted and started at each of its boots.
+    fn await_operator(&mut self, step: StepName, goal: &Goal, host: &Host) -> Flow {
+        let History { has_worked, is_start_requested, .. } = self.record.history;
+        if !goal.maintenance || !has_worked || is_start_requested || host.is_diskless {
+            return Ok(());
+        }
+        let reason = if step == Mounts { reason::MOUNT_FAILED } else { reason::SERVICE_FAILED };
+        let text = "in maintenance, nothing is mounted or started by itself; run `twinrail profile start`";
+        Err(self.fail(step, problem(reason, text)))
+    }
+
+    fn arrive_mounts(&mut self, goal: &Goal, host: &Host) -> Flow {
+        if !host.has_mounts {
+            self.await_operator(Mounts, goal, host)?;
+        }
         self.perform_step(Mounts, Action::Mount, host.has_mounts)?;
         self.end(Mounts, None)
     }
@@ -141,6 +157,7 @@ impl Supervisor {
             let text = "the guest may be paused on the target of a live move; resume it there, or cancel the move";
             return Err(self.fail(Start, problem(reason::LIVE_MOVE_PREPARED, text)));
         }
+        self.await_operator(Start, goal, host)?;
         self.await_dependencies(host, None)?;
         self.progress.begin(Start, self.now);
         if self.is_killed && host.service.is_some() {
@@ -169,6 +186,7 @@ impl Supervisor {
             }
         }
         self.record.history.is_starting = true;
+        self.record.history.is_start_requested = false;
     }
 
     fn judge_service(&mut self, goal: &Goal, host: &Host) -> Flow {

@@ -350,6 +350,7 @@ impl Supervisor {
         let history = &mut self.record.history;
         history.has_worked = true;
         history.is_starting = false;
+        history.is_start_requested = false;
         history.kill_after = None;
     }
 }

@@ -209,6 +209,9 @@ impl Supervisor {
             self.record.bound_since = goal.bound_since;
         }
         self.is_removed = false;
+        // The start of the cluster, and the end of a move that did not happen, undo a stop that was asked for.
+        let is_wanted = |goal: &Goal| !goal.stopped && goal.stopping_since == 0;
+        self.record.history.is_start_requested |= before.is_some_and(|before| !is_wanted(&before)) && is_wanted(goal);
         // A request from before this agent, or from another server, is no reason to skip the wait.
         if before.is_some_and(|before| before.started_at < goal.started_at) {
             self.failures.skip_wait_for_dependencies();
