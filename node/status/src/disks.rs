@@ -17,7 +17,7 @@ const STALLED_AFTER: Duration = Duration::from_secs(5);
 #[derive(Debug, Default)]
 pub struct DiskWatch(BTreeMap<AdapterId, Disk>);
 
-#[derive(Clone, Copy, Debug)]
+#[derive(Debug)]
 struct Disk {
     counters: DiskCounters,
     last_error: Option<Moment>,
@@ -27,10 +27,14 @@ struct Disk {
 
 impl DiskWatch {
     pub fn update(&mut self, observed: &Observed, now: Moment) -> BTreeMap<AdapterId, Cause> {
-        let previous = std::mem::take(&mut self.0);
+        let mut previous = std::mem::take(&mut self.0);
         let profiles = observed.servers.values().flat_map(|server| server.profiles.values());
-        for (id, &counters) in profiles.flat_map(|profile| &profile.disks) {
-            let mut disk = previous.get(id).copied().unwrap_or(Disk { counters, last_error: None, last_progress: now });
+        for (id, counters) in profiles.flat_map(|profile| &profile.disks) {
+            let mut disk = previous.remove(id).unwrap_or_else(|| Disk {
+                counters: counters.clone(),
+                last_error: None,
+                last_progress: now,
+            });
             if counters.errors > disk.counters.errors && !counters.has_refused {
                 disk.last_error = Some(now);
             }
@@ -38,7 +42,7 @@ impl DiskWatch {
             if is_idle || counters.completed != disk.counters.completed {
                 disk.last_progress = now;
             }
-            self.0.insert(*id, Disk { counters, ..disk });
+            self.0.insert(*id, Disk { counters: counters.clone(), ..disk });
         }
         self.0.iter().filter_map(|(id, disk)| Some((*id, disk.fault(now)?))).collect()
     }
@@ -48,6 +52,9 @@ impl Disk {
     fn fault(&self, now: Moment) -> Option<Cause> {
         if now.since(self.last_progress) >= STALLED_AFTER {
             return Some(Cause::new(Reason::DiskStalled, "the array does not complete its SCSI commands"));
+        }
+        if let Some(stall) = &self.counters.stall {
+            return Some(Cause::new(Reason::DiskStalled, stall));
         }
         if let Some(lun) = self.counters.failing_lun {
             let text = format!("a read or write of LUN {lun} has failed, and none of its kind has succeeded since");

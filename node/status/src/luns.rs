@@ -74,6 +74,7 @@ pub(super) fn counters(VhbaReport { luns, path }: &VhbaReport) -> DiskCounters {
         errors: path.errors,
         failing_lun: path.failing_luns.first().copied(),
         has_refused: luns.iter().any(|lun| lun.was_refused),
+        stall: (!path.stall.is_empty()).then(|| path.stall.clone()),
     }
 }
 

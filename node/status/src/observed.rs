@@ -128,7 +128,7 @@ pub enum Application {
 }
 
 /// The numbers of SCSI commands that have completed, and of requests that have failed, on the server.
-#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct DiskCounters {
     pub completed: u64,
@@ -137,6 +137,8 @@ pub struct DiskCounters {
     pub failing_lun: Option<u32>,
     /// `errors` includes writes that the server itself has refused, for which the array is not to blame.
     pub has_refused: bool,
+    /// The server's description of a LUN whose requests wait for the array.
+    pub stall: Option<String>,
 }
 
 /// Whether a vNIC's restrictions let traffic pass.

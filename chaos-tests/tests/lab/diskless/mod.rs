@@ -36,7 +36,8 @@ const UPGRADE: &str = "
     until [ $program -ef /proc/$(busybox pidof twinrail-disks)/exe ]; do sleep 1; done";
 
 /// BusyBox's `pidof` does not find a name of 15 characters.
-const KILL_BOTH: &str = "kill -KILL $(grep -lx twinrail-keeper /proc/[0-9]*/comm | cut -d/ -f3) $(busybox pidof twinrail-disks)";
+const KILL_BOTH: &str =
+    "kill -KILL $(grep -lx twinrail-keeper /proc/[0-9]*/comm | cut -d/ -f3) $(busybox pidof twinrail-disks)";
 
 fn deploy(site: &Site<'_>) -> Result<String> {
     site.run(&format!("profile update {PROFILE} --service os"))?;

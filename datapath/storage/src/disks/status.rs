@@ -56,6 +56,8 @@ pub struct Path {
     pub rdma_failure: String,
     /// The LUNs that have failed a read or a write, and have not completed one of that kind since.
     pub failing_luns: BTreeSet<u16>,
+    /// Which LUN's requests wait for the array, and what that answers.
+    pub stall: Option<String>,
 }
 
 /// What a vHBA has carried since it began.

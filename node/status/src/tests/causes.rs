@@ -227,11 +227,21 @@ fn the_array_is_not_blamed_for_the_writes_of_a_second_writer() {
 #[test]
 fn a_disk_that_is_idle_after_an_error_still_fails_under_a_new_leader() {
     let idle = |observed: &mut Observed| {
-        let counters = DiskCounters { completed: 7, errors: 1, failing_lun: Some(1), has_refused: false };
+        let counters = DiskCounters { completed: 7, errors: 1, failing_lun: Some(1), ..DiskCounters::default() };
         reports(observed).next().unwrap().disks.insert(VHBAS[0], counters);
         observed.failing_disks = DiskWatch::default().update(observed, Moment::default());
     };
     assert_eq!(after(idle), ["Critical sans/fast DiskErrors a"]);
+}
+
+#[test]
+fn a_lun_that_is_always_busy_is_stalled_although_commands_complete() {
+    let busy = |observed: &mut Observed| {
+        let counters = DiskCounters { completed: 7, stall: Some("BUSY".to_owned()), ..DiskCounters::default() };
+        reports(observed).next().unwrap().disks.insert(VHBAS[0], counters);
+        observed.failing_disks = DiskWatch::default().update(observed, Moment::default());
+    };
+    assert_eq!(after(busy), ["Critical sans/fast DiskStalled a"]);
 }
 
 #[test]

@@ -4,6 +4,7 @@ mod failures;
 mod luns;
 mod rules;
 mod sending;
+mod stalls;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -88,6 +89,10 @@ pub(super) struct Engine<T> {
     refusal: String,
     counts: Counts,
     failures: failures::Failures,
+    stalls: stalls::Stalls,
+    /// See [`Path::stall`].
+    stall: Option<String>,
+    attached_at: Nanos,
     requested: Requested,
     /// Present while the vHBA is prepared for a live move.
     probes: Option<Probes<T>>,
@@ -133,6 +138,9 @@ impl<T> Engine<T> {
             refusal: String::new(),
             counts: Counts::default(),
             failures: Default::default(),
+            stalls: Default::default(),
+            stall: None,
+            attached_at: now,
             requested: Requested::default(),
             probes: None,
             changed: true,
@@ -245,6 +253,7 @@ impl<T> Engine<T> {
             self.changed |= disk.check_writes(now);
             self.changed |= disk.label.take_change();
         }
+        self.note_stall(now);
         self.begin_discovery(now);
         self.ask(initiator, now);
         let later: Vec<u16> = self.disks.range(self.first..).map(|it| *it.0).collect();
@@ -317,7 +326,13 @@ impl<T> Engine<T> {
             (None, Due::At(at), Some(_)) => Some(at),
             _ => None,
         };
-        disks.chain(discovery).chain(self.farewell()).chain(self.probes.as_ref().and_then(Probes::deadline)).min()
+        let stall = self.stall.as_ref().and(self.stalls.next_deadline());
+        disks
+            .chain(discovery)
+            .chain(stall)
+            .chain(self.farewell())
+            .chain(self.probes.as_ref().and_then(Probes::deadline))
+            .min()
     }
 
     pub fn in_flight(&self) -> usize {
@@ -343,6 +358,7 @@ impl<T> Engine<T> {
             has_discovered: self.has_discovered,
             requested: self.requested,
             failing_luns: self.failures.luns(),
+            stall: self.stall.clone(),
             ..Path::default()
         }
     }
@@ -355,6 +371,18 @@ impl<T> Engine<T> {
         Counts { held: held as u64, ..self.counts }
     }
 
+    /// The time without a home does not count against the array.
+    fn note_stall(&mut self, now: Nanos) {
+        let oldest = self.sent.values().find_map(|sent| match sent.owner {
+            Owner::Disk { lun, .. } | Owner::Passthrough { lun, .. } if sent.reads + sent.writes > 0 => {
+                Some((lun, sent.since.max(self.attached_at)))
+            }
+            _ => None,
+        });
+        let stall = self.attachment.and_then(|_| self.stalls.describe(oldest, now));
+        self.changed |= std::mem::replace(&mut self.stall, stall) != self.stall;
+    }
+
     fn look_at(&mut self, attachment: Option<Attachment>, now: Nanos) {
         if attachment == self.attachment {
             return;
@@ -362,6 +390,7 @@ impl<T> Engine<T> {
         self.changed = true;
         if attachment.is_some() {
             self.away.since = None;
+            self.attached_at = now;
             self.refusal.clear();
             self.rescan();
         } else {
@@ -384,7 +413,7 @@ impl<T> Engine<T> {
                 let is_returned =
                     *response == not_replayed() || response.sense_code() == Some(SenseCode::LUN_NOT_SUPPORTED);
                 if !is_returned {
-                    self.count(lun, response, reads, writes);
+                    self.count(lun, response, reads, writes, now);
                 }
                 if matches!(owner, Owner::Passthrough { .. }) && reads + writes > 0 && failures::is_final(response) {
                     self.changed |= self.failures.on_error(lun);
@@ -414,10 +443,11 @@ impl<T> Engine<T> {
         }
     }
 
-    fn count(&mut self, lun: u16, response: &Response, reads: u64, writes: u64) {
+    fn count(&mut self, lun: u16, response: &Response, reads: u64, writes: u64, now: Nanos) {
         self.counts.commands += 1;
         if reads + writes > 0 {
             self.changed |= self.failures.on_response(lun, writes > 0, response.is_good());
+            self.stalls.on_response(lun, writes > 0, response, now);
         }
         if response.is_good() {
             self.counts.read_octets += reads;
