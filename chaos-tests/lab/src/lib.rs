@@ -76,6 +76,7 @@ pub mod start;
 pub mod storage;
 pub mod traffic;
 pub mod up;
+mod watchdog;
 pub mod web;
 
 use std::collections::BTreeMap;

@@ -13,6 +13,8 @@ use super::{setting, shell};
 
 /// How often a wait for the end of a process looks.
 const POLL: Duration = Duration::from_millis(2);
+/// A killed process exits only when its disk I/O has ended. Without a device daemon, that takes the lab's removal.
+const EXITS_WITHIN: Duration = Duration::from_secs(5);
 
 pub struct Process {
     label: String,
@@ -52,7 +54,7 @@ impl Process {
     /// SIGKILL, and waits until it is gone.
     pub fn kill(&mut self) -> Result<()> {
         self.child.kill().with_context(|| format!("could not kill {}", self.label))?;
-        self.child.wait().with_context(|| format!("could not wait for {}", self.label)).map(drop)
+        self.wait(EXITS_WITHIN).map(drop)
     }
 
     /// SIGTERM, and the status with which it ended.
@@ -90,9 +92,9 @@ impl Process {
 
 impl Drop for Process {
     fn drop(&mut self) {
-        // It may have ended already, and then there is nothing left to kill; the namespace's janitor sees to the rest.
-        if self.child.kill().is_ok() {
-            self.child.wait().ok();
+        // The lab's janitor ends what remains.
+        if let Err(error) = self.kill() {
+            eprintln!("{error:#}");
         }
     }
 }

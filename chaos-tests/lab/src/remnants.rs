@@ -14,6 +14,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, bail};
 use rustix::process::{Pid, Signal, kill_process};
 
+use super::watchdog::Watchdog;
 use super::{namespace, requirements, rootless, setting, shell};
 
 /// Folders of logs, and of owner files, of all labs that root runs on this machine.
@@ -75,16 +76,22 @@ pub fn claim(id: &LabId) -> Result<PathBuf> {
     Ok(folder)
 }
 
+/// A claim on the machine, for the duration of a test.
+pub struct Place {
+    _lock: File,
+    _watchdog: Option<Watchdog>,
+}
+
 /// Held by whoever wants the machine for one lab alone: benchmarks, and what removes the labs of others. They wait for each other, and for tests.
 /// Fails where no lab can run.
-pub fn turn() -> Result<File> {
+pub fn turn() -> Result<Place> {
     let file = turn_file()?;
     file.lock().context("could not acquire the lock shared by labs")?;
-    Ok(file)
+    Ok(Place { _lock: file, _watchdog: Watchdog::start() })
 }
 
 /// Held by tests, whose labs run side by side: they wait most of the time. RDMA devices and emulated machines are for one lab at a time.
-pub fn place() -> Result<File> {
+pub fn place() -> Result<Place> {
     let setting = setting::setting();
     if setting.emulated || !setting.verbs.is_empty() {
         return turn();
@@ -92,7 +99,7 @@ pub fn place() -> Result<File> {
     let file = turn_file()?;
     file.lock_shared().context("could not acquire the lock shared by labs")?;
     setting::share();
-    Ok(file)
+    Ok(Place { _lock: file, _watchdog: Watchdog::start() })
 }
 
 fn turn_file() -> Result<File> {

@@ -171,7 +171,7 @@ fn what_there_is_is_listed() -> Result<()> {
 
 /// The time limits of `honest-status` do not hold on a machine that other labs overload. An unoptimised cluster still
 /// needs the longer timeouts.
-fn alone() -> Result<std::fs::File> {
+fn alone() -> Result<remnants::Place> {
     twinrail_lab::setting::share();
     remnants::turn()
 }

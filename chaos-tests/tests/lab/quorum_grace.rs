@@ -194,7 +194,7 @@ fn a_move_waits_until_a_cut_off_server_is_confirmed_off() -> Result<()> {
         cli.must_fail("director remove d3", "confirm-off")?;
         site.wait_for_starts(lab, &["s1"]).context("the service must keep its permit, and answer through d3")?;
 
-        lab.script("s1", "sync")?;
+        lab.script("s1", &format!("sync --file-system {}", site.directory(lab, "s1")))?;
         lab.power_cut("s1")?;
         ensure!(cli.remarks("server confirm-off s1")?.contains("only cut off"), "the confirmation has no warning");
         site.wait_for_starts(lab, &["s1", "s2"])?;
