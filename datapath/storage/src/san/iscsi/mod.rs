@@ -27,6 +27,7 @@ pub mod login;
 pub mod pdu;
 mod portals;
 mod probes;
+mod refusals;
 mod session;
 mod silence;
 #[cfg(test)]

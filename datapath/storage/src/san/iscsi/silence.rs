@@ -9,7 +9,8 @@
 //! Leaving costs a LUN RESET, which disturbs other hosts. So a portal is not left while it answers a probe about as
 //! soon as the others do, or while the whole array is silent.
 //!
-//! A session also leaves a portal that the director has found to lose packets.
+//! A session also leaves a portal that the director has found to lose packets, or whose [answers](super::refusals)
+//! suggest that another portal would do better.
 
 use std::net::SocketAddr;
 use std::os::fd::BorrowedFd;
@@ -20,6 +21,7 @@ use twinrail_datapath::Nanos;
 
 use super::portals::Place;
 use super::probes::Probes;
+use super::refusals::Refusals;
 use crate::lock;
 use crate::san::{NotTaken, Refused, Report, Session, SessionEnd, Tag};
 use crate::scsi::{Command, TaskManagement};
@@ -33,6 +35,8 @@ const PROBE_AFTER: Nanos = 250 * MILLISECOND;
 const LEAVE_AFTER: Nanos = 500 * MILLISECOND;
 const LOOK_EVERY: Nanos = 20 * MILLISECOND;
 const CHECK_LOSS_EVERY: Nanos = 500 * MILLISECOND;
+/// If all portals give the same answers, each is tried once in this time.
+const TRY_AGAIN_AFTER: Nanos = 600_000 * MILLISECOND;
 
 pub(super) struct WatchedSession {
     session: Box<dyn Session>,
@@ -40,6 +44,7 @@ pub(super) struct WatchedSession {
     initiator: String,
     state: State,
     check_loss_at: Nanos,
+    refusals: Refusals,
 }
 
 enum State {
@@ -61,7 +66,14 @@ struct Probing {
 
 impl WatchedSession {
     pub fn new(session: Box<dyn Session>, place: Place, initiator: String) -> Self {
-        Self { session, place, initiator, state: State::Trusting(None), check_loss_at: 0 }
+        Self {
+            session,
+            place,
+            initiator,
+            state: State::Trusting(None),
+            check_loss_at: 0,
+            refusals: Refusals::default(),
+        }
     }
 
     /// When the probes of the present silence begin; None: there is no silence that needs them.
@@ -111,6 +123,25 @@ impl WatchedSession {
         })
     }
 
+    /// Judges the reports from `first` on. The answer that ends the session is withheld, so the server repeats its command.
+    fn leave_if_refused(&mut self, reports: &mut Vec<Report>, first: usize, now: Nanos) -> Option<SessionEnd> {
+        let Place { vhba, portal, others, portals } = &self.place;
+        let untried = || others.iter().find(|other| !portals.has_failed(*vhba, **other, TRY_AGAIN_AFTER, now));
+        let (index, status, next) =
+            reports.iter().enumerate().skip(first).find_map(|(index, report)| match report {
+                Report::Completed { tag, response } if self.refusals.on_response(*tag, response, now) => {
+                    Some((index, response.status, *untried()?))
+                }
+                _ => None,
+            })?;
+        reports.remove(index);
+        reports.pop_if(|report| matches!(report, Report::Ended(_)));
+        portals.refuse(*vhba, *portal, now);
+        portals.prefer(*vhba, next);
+        self.state = State::Left;
+        Some(SessionEnd::Unavailable(format!("the portal {portal} answers {status}: the next login goes to {next}")))
+    }
+
     fn has_left(&self) -> bool {
         matches!(self.state, State::Left)
     }
@@ -130,6 +161,7 @@ impl Session for WatchedSession {
         if self.has_left() {
             return Err(Refused { command, why: NotTaken::NotOpen });
         }
+        self.refusals.on_command(tag, &command, now);
         self.session.submit(tag, command, now)
     }
 
@@ -139,8 +171,10 @@ impl Session for WatchedSession {
 
     fn poll(&mut self, now: Nanos, into: &mut Vec<Report>) {
         if !self.has_left() {
+            let first = into.len();
             self.session.poll(now, into);
-            into.extend(self.watch(now).or_else(|| self.leave_if_lossy(now)).map(Report::Ended));
+            let end = self.leave_if_refused(into, first, now);
+            into.extend(end.or_else(|| self.watch(now)).or_else(|| self.leave_if_lossy(now)).map(Report::Ended));
         }
     }
 
