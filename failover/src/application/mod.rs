@@ -154,7 +154,7 @@ pub enum Health {
     Working(Option<Problem>),
     /// The service has exited or fails its check, while its disks answer.
     Failed(Problem),
-    /// The service cannot be judged, because a disk or systemd does not answer.
+    /// The service cannot be judged, because a disk or systemd does not answer, or a file system takes no writes.
     Unknown { problem: Problem, since: Moment },
 }
 
@@ -178,7 +178,7 @@ pub enum Action {
     },
     /// Fails if a file system is unmounted, read-only or shut down.
     CheckMounts,
-    /// Fails unless the disks of the mounts can be read promptly.
+    /// Fails unless the disks of the mounts can be read promptly, and their file systems take writes or are dead.
     CheckDisks,
     /// Fails if the service fails its check as often as it may, while its disks answer.
     CheckService,
@@ -230,11 +230,25 @@ pub struct Record {
     pub history: History,
 }
 
+impl Record {
+    /// What a server must still know after a reboot, so that it starts nothing in maintenance.
+    pub fn after_boot(self) -> Self {
+        let History { has_worked, worked_before_boot, started_at, .. } = self.history;
+        if !has_worked && !worked_before_boot {
+            return Self::default();
+        }
+        let history = History { worked_before_boot: true, started_at, ..History::default() };
+        Self { bound_since: self.bound_since, started: false, history }
+    }
+}
+
 /// What has become of the application since it came to this server.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct History {
+    /// Since the server's boot.
     pub has_worked: bool,
+    pub worked_before_boot: bool,
     /// The service has not been seen working since its last start.
     pub is_starting: bool,
     /// Set if the service has failed: its next stop ends in a kill if it fails, or takes longer than this.

@@ -137,6 +137,11 @@ impl Machine {
         self.permit.take_if(|_| self.held.is_none());
     }
 
+    pub fn reboot(&mut self) {
+        *self = Self { record: self.record.after_boot(), surroundings: self.surroundings.clone(), ..Self::default() };
+        self.start_agent();
+    }
+
     /// The supervisor has ended, because the profile has left.
     pub fn has_left(&self) -> bool {
         self.agent.is_none() && self.wanted == Wanted::Gone

@@ -1,5 +1,7 @@
 //! The supervisor on one machine. [`Bench::run`] checks the order of its actions in every test.
 
+mod maintenance;
+
 use twinrail_failover::application::State;
 use twinrail_failover::permit::RENEW_EVERY;
 
@@ -45,6 +47,8 @@ struct Bench {
     actions: Vec<(Moment, Action)>,
     /// The fault, and the number of the action during which it happens.
     fault: Option<(Fault, usize)>,
+    /// An operator has changed the goal, and the application has not come up since.
+    is_requested: bool,
 }
 
 impl Bench {
@@ -59,6 +63,7 @@ impl Bench {
             cut_off_until: now,
             actions: Vec::new(),
             fault: None,
+            is_requested: true,
         }
     }
 
@@ -73,10 +78,15 @@ impl Bench {
     fn change(&mut self, change: impl FnOnce(&mut Goal)) {
         let Wanted::Here(goal) = &mut self.wanted else { panic!("the profile is not here") };
         change(goal);
+        self.is_requested = true;
     }
 
     fn run(&mut self, seconds: u64) {
-        let end = self.now + Duration::from_secs(seconds);
+        self.run_for(Duration::from_secs(seconds));
+    }
+
+    fn run_for(&mut self, duration: Duration) {
+        let end = self.now + duration;
         while self.now < end {
             self.now = self.now + TICK;
             self.machine.wanted = self.wanted;
@@ -99,8 +109,12 @@ impl Bench {
 
     fn tick(&mut self) {
         let mut struck = None;
+        let must_rest = self.machine.goal().maintenance && !self.is_requested;
+        let is_unmounted = self.machine.file_system == FileSystem::Unmounted;
         self.machine.advance(self.now, |action| {
             let fault = self.fault.filter(|(_, number)| *number == self.actions.len()).map(|(fault, _)| fault);
+            let sets_up = action == Action::Start || action == Action::Mount && is_unmounted;
+            assert!(!(must_rest && sets_up), "{action:?} in maintenance, after {:?}", self.actions);
             struck = struck.or(fault);
             self.actions.push((self.now, action));
             let takes = match fault {
@@ -109,6 +123,7 @@ impl Bench {
             };
             Fate { takes, fails: fault == Some(Fault::ActionFails) }
         });
+        self.is_requested &= self.machine.report().is_none_or(|report| report.progress.state() != State::Running);
         match struck {
             Some(Fault::AgentRestarts) => {
                 self.machine.kill_agent();
@@ -455,25 +470,14 @@ fn a_failure_is_not_charged_while_a_dependency_may_be_down() {
 }
 
 #[test]
-fn in_maintenance_only_an_operator_starts_or_mounts() {
-    let is_command =
-        |name: &str| ["a restart", "a new binding", "a stop and a start", "an abandoned move"].contains(&name);
-    let lost_device: (&str, Event) = ("a lost mount", |bench| {
-        bench.machine.process = Process::None;
-        bench.machine.file_system = FileSystem::Unmounted;
-    });
-    for (name, event) in EVENTS.into_iter().chain([lost_device]) {
-        let mut bench = Bench::running(Goal { maintenance: true, ..GOAL });
-        event(&mut bench);
-        let was_mounted = bench.machine.file_system == FileSystem::Mounted;
-        bench.run(30);
-        bench.machine.kill_agent();
-        bench.machine.start_agent();
-        bench.run(RUNS_WITHIN);
-        assert_eq!(bench.count(Action::Start), usize::from(is_command(name)), "{name}");
-        assert!(was_mounted || is_command(name) || bench.machine.file_system != FileSystem::Mounted, "{name}");
-        bench.change(|goal| (goal.started_at, goal.restarted_at) = (9, 9));
-        bench.run(2 * TIMEOUTS.command.as_secs());
-        assert!(bench.works(), "{name}");
+fn a_service_that_exits_at_once_can_depart_at_any_moment() {
+    for (restart_limit, ticks) in [None, Some(3)].into_iter().flat_map(|limit| (0..100).map(move |tick| (limit, tick)))
+    {
+        let mut bench = Bench::new(Goal { restart_limit, ..GOAL });
+        bench.machine.surroundings.is_broken = true;
+        bench.run_for(ticks * TICK);
+        bench.change(|goal| goal.stopping_since = 5);
+        bench.run(3);
+        assert_eq!(bench.report().progress.state(), State::Stopped, "{restart_limit:?}, {ticks}");
     }
 }

@@ -102,8 +102,8 @@ impl Supervisor {
     /// In maintenance, an operator may be working on the data, so only a request mounts or starts anything again. The
     /// system of a diskless server is mounted and started at each of its boots.
     fn await_operator(&mut self, step: StepName, goal: &Goal, host: &Host) -> Flow {
-        let History { has_worked, is_start_requested, .. } = self.record.history;
-        if !goal.maintenance || !has_worked || is_start_requested || host.is_diskless {
+        let History { has_worked, worked_before_boot, is_start_requested, .. } = self.record.history;
+        if !goal.maintenance || !(has_worked || worked_before_boot) || is_start_requested || host.is_diskless {
             return Ok(());
         }
         let reason = if step == Mounts { reason::MOUNT_FAILED } else { reason::SERVICE_FAILED };
