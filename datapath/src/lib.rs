@@ -101,7 +101,7 @@ pub use kernel::{
 pub use lease::{Grant, Lease, Pause, StallGuard};
 pub use link_speed::{DIRECTOR_MACVLANS, SERVER_MACVLANS, link_speed};
 pub use liveness::DownCause;
-pub use neighbours::{announce_addresses, probe_address};
+pub use neighbours::{announce_addresses, ask_neighbour, probe_address};
 pub use pacing::DORMANT_HELLO_INTERVAL;
 pub use path_mtu::LowMtu;
 pub use peer::{Machine, PathState, Peer, PeerPaths};

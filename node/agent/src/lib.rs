@@ -16,14 +16,19 @@
 //!
 //! Entry points return a boxed future. Otherwise the calling crate would compile the whole future again.
 
+#![cfg_attr(test, allow(clippy::disallowed_methods, reason = "tests use their own files"))]
+
 mod application;
+#[expect(clippy::disallowed_methods, reason = "the agent's directories, and /proc")]
 mod device_daemon;
 mod directors;
 mod error;
 mod message;
 mod run;
+#[expect(clippy::disallowed_methods, reason = "the agent's directories")]
 mod state;
 pub mod status;
+#[expect(clippy::disallowed_methods, reason = "the agent's directories, /dev, /proc and /sys")]
 mod vhba;
 mod vnic;
 

@@ -80,6 +80,7 @@ const EXAMPLES: &[(&str, &str)] = &[
     ("access-list update", "web --add-rule 'allow in tcp port 80'"),
     ("find", "0254.5700.002a"),
     ("find", "naa.5001438000000001"),
+    ("profile history", "db-1 --since 22:00 --until 03:00"),
     ("profile logs", "db-1 --follow"),
     ("profile exec", "db-1 -- ip address"),
     ("qos update", "db --no-max"),

@@ -35,6 +35,7 @@ mod ip;
 mod negations;
 mod options;
 mod output;
+mod period;
 mod session;
 mod spec;
 mod text;

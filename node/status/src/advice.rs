@@ -67,7 +67,25 @@ fn template(reason: Reason) -> Option<&'static str> {
             "Check that the array is healthy, and has the LUNs and free space. Then use the disk: only successful I/O \
              clears this."
         }
-        DiskStalled => "Check that the array is healthy, and that it has the target, the LUNs and free space.",
+        DiskStalled => {
+            "Follow the advice in the text, if any. Check that the array is healthy, and has the target, the LUNs and free space."
+        }
+        DiskSlow => {
+            "Check the array for rebuilds, a failed cache and other hosts' load. See `twinrail profile history PROFILE`."
+        }
+        LunSkipped => {
+            "Give the LUN a plain number on the array, use a second vHBA, or name the wanted LUNs with `--luns`."
+        }
+        FileSystemDamaged => {
+            "Run `twinrail profile stop NAME` and `twinrail profile update NAME --maintenance`. Then unmount the file \
+             system on the server, and repair it with `e2fsck -f`."
+        }
+        FileSystemBlocked => {
+            "If a backup has left it frozen, run `fsfreeze --unfreeze` on it. Otherwise check the array."
+        }
+        GatewaySilent => {
+            "Check the vNIC's VLAN, address and routes, and then the gateway and the switches on the way to it."
+        }
         ServiceFailed | CheckFailed => {
             "Read `twinrail profile logs NAME`. If the service does not recover, fix it and run `twinrail profile start NAME`."
         }

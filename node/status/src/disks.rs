@@ -57,7 +57,10 @@ impl Disk {
             return Some(Cause::new(Reason::DiskStalled, stall));
         }
         if let Some(lun) = self.counters.failing_lun {
-            let text = format!("a read or write of LUN {lun} has failed, and none of its kind has succeeded since");
+            let answer = self.counters.failure.as_ref().map(|answer| format!(". The array answers {answer}"));
+            let answer = answer.unwrap_or_default();
+            let text =
+                format!("a read or write of LUN {lun} has failed, and none of its kind has succeeded since{answer}");
             return Some(Cause::new(Reason::DiskErrors, text));
         }
         let is_recent = now.since(self.last_error?) < ERRORS_COUNT_FOR;

@@ -17,6 +17,7 @@ pub mod disks;
 mod findings;
 mod graces;
 pub mod key;
+pub mod latency;
 pub mod list;
 pub mod luns;
 mod machines;

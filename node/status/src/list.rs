@@ -19,7 +19,7 @@ use twinrail_raft_store::state::State;
 use twinrail_raft_store::state::limits::{MAX_CLEARED_PROBLEMS, MAX_OPEN_PROBLEMS};
 
 use super::advice::next_step;
-use super::findings::{Finding, Findings};
+use super::findings::{CLUSTER, Finding, Findings};
 use super::key::{is_recorded, reason};
 use super::observed::printable;
 use super::spread::Spread;
@@ -32,7 +32,8 @@ const UNAVAILABLE_AFTER: Duration = Duration::from_secs(10);
 const CLEAR_AFTER: Duration = Duration::from_secs(5);
 /// A problem that returns within this time reuses its entry, so that it cannot displace the history.
 const REOPEN_WITHIN: UnixMillis = 10 * 60 * 1_000;
-/// The shortest time between two commands that store problems, however many change.
+const MAX_EARLIER_OCCURRENCES: usize = 50;
+/// The shortest time between two commands of one leader that store problems, however many change.
 const STORE_EVERY: Duration = Duration::from_secs(60);
 /// The problems in one such command. The others wait for the next.
 const STORE_AT_ONCE: usize = 100;
@@ -68,7 +69,9 @@ impl Problems {
         let has_spread = |ClusterProblem { name, .. }: &&ClusterProblem| {
             self.worsened.get(name).zip(state.acknowledgement(name)).is_some_and(|(time, given)| given.at <= *time)
         };
-        self.open.iter().filter(has_spread).map(ClusterProblem::abridged).collect()
+        // The withdrawal must also work before an upgrade is finalised.
+        let named = |problem: &ClusterProblem| ClusterProblem { earlier: Vec::new(), ..problem.abridged() };
+        self.open.iter().filter(has_spread).map(named).collect()
     }
 
     pub fn no_quorum(&self) -> Option<&ClusterProblem> {
@@ -84,7 +87,7 @@ pub struct List {
     cleared: Vec<ClusterProblem>,
     spread: Spread,
     last_update: Moment,
-    last_stored: Moment,
+    store_at: Moment,
 }
 
 /// A recent finding. Gaps shorter than [`CLEAR_AFTER`] do not reset it, so a fault that flaps quickly is listed too.
@@ -107,7 +110,8 @@ impl List {
             open,
             cleared: problems.cleared.clone(),
             spread: Spread::new(problems.worsened.clone()),
-            last_stored: now.moment,
+            // Otherwise a series of elections would keep every change from being stored.
+            store_at: now.moment + if *problems == Problems::default() { STORE_EVERY } else { OPEN_AFTER },
         }
     }
 
@@ -125,6 +129,27 @@ impl List {
                 self.open.insert(problem.key.clone(), (problem.clone(), now));
             }
         }
+    }
+
+    /// Records a loss of the quorum that no director has observed to its end, because all of them have restarted.
+    /// Without a deployed profile, as during the installation, that is no outage.
+    pub fn add_past_outage(&mut self, state: &State, started: UnixMillis, now: Now) {
+        let (severity, reason) = (Severity::Critical, Reason::NoQuorum);
+        let key = ProblemKey { severity, subject: CLUSTER.to_owned(), reason: reason.into(), part: String::new() };
+        let deployed = state.profiles().iter().filter(|(_, profile)| profile.value.binding.is_some());
+        if deployed.clone().next().is_none() {
+            return;
+        }
+        // An occurrence that was stored as open is the same outage.
+        let earlier = self.open.remove(&key).map(|(problem, _)| problem).unwrap_or_else(|| self.begin(&key, started));
+        let problem = ClusterProblem {
+            profiles: deployed.map(|(name, _)| name.clone()).collect(),
+            text: "the cluster had no quorum, and all its running directors were stopped or lost power".to_owned(),
+            started: started.min(earlier.started),
+            cleared: Some(now.wall),
+            ..earlier
+        };
+        self.cleared.push(problem.abridged());
     }
 
     /// Without a quorum, most things are not checked, so their problems stay open.
@@ -218,13 +243,10 @@ impl List {
     fn begin(&mut self, key: &ProblemKey, started: UnixMillis) -> ClusterProblem {
         let is_recent = |problem: &ClusterProblem| problem.cleared.is_some_and(|at| started < at + REOPEN_WITHIN);
         if let Some(index) = self.cleared.iter().position(|problem| problem.key == *key && is_recent(problem)) {
-            let earlier = self.cleared.remove(index);
-            return ClusterProblem {
-                started,
-                cleared: None,
-                occurrences: earlier.occurrences.saturating_add(1),
-                ..earlier
-            };
+            let mut problem = self.cleared.remove(index);
+            problem.earlier.extend(problem.cleared.take().map(|cleared| (problem.started, cleared)));
+            problem.earlier.drain(..problem.earlier.len().saturating_sub(MAX_EARLIER_OCCURRENCES));
+            return ClusterProblem { started, occurrences: problem.occurrences.saturating_add(1), ..problem };
         }
         let mut hasher = DefaultHasher::new();
         (&key.subject, key.reason, &key.part, started).hash(&mut hasher);
@@ -238,6 +260,7 @@ impl List {
             started,
             cleared: None,
             occurrences: 1,
+            earlier: Vec::new(),
         }
     }
 
@@ -263,7 +286,7 @@ impl List {
 
     /// The problems to store now: those that have opened or cleared. A change of the text alone is not stored.
     pub fn take_unstored(&mut self, stored: &BTreeMap<Name, ClusterProblem>, now: Now) -> Vec<ClusterProblem> {
-        if now.moment.since(self.last_stored) < STORE_EVERY {
+        if now.moment < self.store_at {
             return Vec::new();
         }
         let is_stored = |problem: &ClusterProblem| match stored.get(&problem.name) {
@@ -277,7 +300,7 @@ impl List {
         let changed = self.all().filter(|problem| !is_stored(problem)).map(ClusterProblem::abridged);
         let batch: Vec<ClusterProblem> = forgotten.chain(changed).take(STORE_AT_ONCE).collect();
         if !batch.is_empty() {
-            self.last_stored = now.moment;
+            self.store_at = now.moment + STORE_EVERY;
         }
         batch
     }

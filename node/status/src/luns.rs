@@ -65,7 +65,10 @@ pub(super) fn warnings(state: &State, profile: &Profile, vhba: &Vhba, report: &V
         let cause = write_refusal(state, profile, vhba.id, lun)?;
         Some(Cause::new(Reason::DiskHasWriter, format!("writes to LUN {} of {} fail: {cause}", lun.lun, vhba.name)))
     });
-    unusable.chain(refused).collect()
+    let skipped = report.path.skipped_luns.join("; ");
+    let skipped =
+        (!skipped.is_empty()).then(|| Cause::new(Reason::LunSkipped, format!("{} skips {skipped}", vhba.name)));
+    unusable.chain(refused).chain(skipped).collect()
 }
 
 pub(super) fn counters(VhbaReport { luns, path }: &VhbaReport) -> DiskCounters {
@@ -73,6 +76,7 @@ pub(super) fn counters(VhbaReport { luns, path }: &VhbaReport) -> DiskCounters {
         completed: path.commands,
         errors: path.errors,
         failing_lun: path.failing_luns.first().copied(),
+        failure: (!path.failure.is_empty()).then(|| path.failure.clone()),
         has_refused: luns.iter().any(|lun| lun.was_refused),
         stall: (!path.stall.is_empty()).then(|| path.stall.clone()),
     }

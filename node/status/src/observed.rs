@@ -45,6 +45,8 @@ pub struct Observed {
     pub sessions: BTreeMap<AdapterId, Session>,
     /// The vHBAs whose commands fail or do not complete.
     pub failing_disks: BTreeMap<AdapterId, Cause>,
+    /// The vHBAs whose commands have become much slower.
+    pub slow_disks: BTreeMap<AdapterId, Cause>,
     /// The vNICs whose restrictions are not known to let traffic pass.
     pub restricted: BTreeMap<AdapterId, Verdict>,
     pub claims: Vec<Claim>,
@@ -135,6 +137,8 @@ pub struct DiskCounters {
     pub errors: u64,
     /// The first LUN that has not worked since a failure.
     pub failing_lun: Option<u32>,
+    /// The array's last answer for that LUN, with advice.
+    pub failure: Option<String>,
     /// `errors` includes writes that the server itself has refused, for which the array is not to blame.
     pub has_refused: bool,
     /// The server's description of a LUN whose requests wait for the array.

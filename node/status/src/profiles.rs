@@ -136,6 +136,10 @@ impl Deployed<'_> {
             if let Some(finding) = self.add_outage(&adapter, home, fault, findings) {
                 finding.affects_adapter(self.profile, &adapter);
                 is_explained = true;
+            } else if let Some(cause) = self.observed.slow_disks.get(&adapter.id) {
+                let text = format!("{}/{}: {}", self.profile.name, adapter.name, cause.text);
+                let finding = findings.add(Warning, &network_of(&adapter).to_string(), cause.reason(), text);
+                finding.affects_adapter(self.profile, &adapter);
             }
         }
         is_explained |= report.waits_for_profile();
@@ -151,13 +155,14 @@ impl Deployed<'_> {
         let is_busy = matches!(report.application, Application::Busy { .. });
         let is_own_cause = |warning: &&Cause| match warning.reason() {
             Reason::CheckFailed => !is_explained && !is_busy,
-            Reason::LunUnusable => !is_explained,
+            Reason::LunUnusable | Reason::FileSystemBlocked | Reason::GatewaySilent => !is_explained,
             _ => true,
         };
         for warning in report.warnings.iter().filter(is_own_cause) {
             // The agent tolerates a few failed checks before it acts, but the service's clients already see them.
             let severity = match warning.reason() {
-                Reason::CheckFailed | Reason::FileSystemFull => Critical,
+                Reason::CheckFailed | Reason::GatewaySilent => Critical,
+                Reason::FileSystemFull | Reason::FileSystemDamaged | Reason::FileSystemBlocked => Critical,
                 reason => severity_of(reason),
             };
             let text = format!("{}: {}", place(), warning.text);

@@ -42,6 +42,9 @@ pub struct ClusterProblem {
     pub started: UnixMillis,
     pub cleared: Option<UnixMillis>,
     pub occurrences: u32,
+    /// The start and end of the latest occurrences before this one, oldest first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub earlier: Vec<(UnixMillis, UnixMillis)>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

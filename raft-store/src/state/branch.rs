@@ -124,7 +124,7 @@ impl State {
 
     /// Whether the entry is not a user's change: a director's own change, a server attaching, or a refused call. A user
     /// can choose any actor name, so the prefix alone does not prove it.
-    fn is_of_a_machine(&self, entry: &AuditEntry) -> bool {
+    pub fn is_of_a_machine(&self, entry: &AuditEntry) -> bool {
         let named = |it: &str| Name::new(it).is_ok_and(|it| self.record.directors.contains_key(&it));
         let by_director = entry.actor.strip_prefix("director ").is_some_and(named);
         by_director || entry.is_refusal() || entry.actor.starts_with("server ") && entry.summary.starts_with("attach ")

@@ -31,6 +31,8 @@ pub(super) struct Discovery {
     list: List,
     asking: BTreeMap<u16, Asking<Inquiry>>,
     units: Units,
+    /// See [`Path::skipped`](super::Path::skipped).
+    pub skipped: Vec<String>,
 }
 
 #[derive(Debug)]
@@ -73,7 +75,8 @@ impl Discovery {
     /// Of the LUNs in `mask`; empty: of all.
     pub fn new(mask: BTreeSet<u16>, previous: BTreeMap<u16, Unit>) -> Self {
         let list = List::Asking(Asking::new(0));
-        Self { mask, previous, labels: BTreeMap::new(), list, asking: BTreeMap::new(), units: Units::new() }
+        let (labels, asking, units, skipped) = Default::default();
+        Self { mask, previous, labels, list, asking, units, skipped }
     }
 
     pub fn expecting(self, labels: BTreeMap<u16, Label>) -> Self {
@@ -165,12 +168,8 @@ impl Discovery {
                 luns.entry(number).or_default().push(lun);
             }
         }
-        if listed / 8 > limits::LUNS || luns.len() > limits::LUNS {
-            tracing::warn!(
-                listed = listed / 8,
-                most = limits::LUNS,
-                "the SAN reports more LUNs than a vHBA supports; the rest are ignored"
-            );
+        if self.mask.is_empty() || luns.len() < self.mask.len() {
+            self.skipped = skipped(data, listed / 8);
         }
         for (number, luns) in luns.into_iter().take(limits::LUNS) {
             match luns[..] {
@@ -199,6 +198,16 @@ impl Discovery {
         self.asking.remove(&lun);
         self.units.extend(found.map(|it| (lun, it)));
     }
+}
+
+/// A well-known LUN (SAM-5, 4.7.11) is a service of the array, and never a disk.
+fn skipped(list: &[u8], count: usize) -> Vec<String> {
+    const WELL_KNOWN: u8 = 0xc1;
+    const MOST_NAMED: usize = 4;
+    let odd = parse_luns(list).filter(|lun| lun.number().is_none() && lun.bytes()[0] != WELL_KNOWN);
+    let odd = odd.take(MOST_NAMED).map(|lun| format!("LUN {lun}: its address is not a number from 0 to {}", Lun::MAX));
+    let excess = count.checked_sub(limits::LUNS).filter(|excess| *excess > 0);
+    odd.chain(excess.map(|excess| format!("the last {excess} LUNs: a vHBA has at most {}", limits::LUNS))).collect()
 }
 
 fn report_luns() -> Command {
@@ -258,6 +267,16 @@ mod tests {
             discovery.answered(Question::Unit(5), &controller, 0);
             assert_eq!(discovery.outcome().expect("over").expect("a list").len(), problems);
         }
+    }
+
+    #[test]
+    fn skipped_luns_are_listed_unless_the_mask_is_satisfied() {
+        let (second_level, well_known) = ([0, 5, 0, 1, 0, 0, 0, 0], [0xc1, 1, 0, 0, 0, 0, 0, 0]);
+        let luns = [FIVE, second_level, well_known];
+        assert_eq!(listed(&[], &luns).skipped, ["LUN 0005000100000000: its address is not a number from 0 to 16383"]);
+        assert!(listed(&[5], &luns).skipped.is_empty());
+        let many: Vec<_> = (0..300).map(|number| Lun::new(number).unwrap().bytes()).collect();
+        assert_eq!(listed(&[], &many).skipped, ["the last 44 LUNs: a vHBA has at most 256"]);
     }
 
     #[test]

@@ -58,6 +58,10 @@ pub struct Path {
     pub failing_luns: BTreeSet<u16>,
     /// Which LUN's requests wait for the array, and what that answers.
     pub stall: Option<String>,
+    /// The array's last answer for the first of `failing_luns`.
+    pub failure: Option<String>,
+    /// The LUNs that the SAN lists and that cannot be served, as `LUNS: cause`.
+    pub skipped: Vec<String>,
 }
 
 /// What a vHBA has carried since it began.

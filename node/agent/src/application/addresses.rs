@@ -4,6 +4,8 @@
 //! server or another profile has its own default route. The main table gets the same routes, and the subnet's route,
 //! with a high metric: they never replace one of the server's.
 
+#![expect(clippy::disallowed_methods, reason = "/proc")]
+
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::time::Duration;

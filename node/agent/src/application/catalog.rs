@@ -7,6 +7,8 @@ use parking_lot::Mutex;
 use twinrail_common::config::{ApplicationConfig, Definitions, ServerConfig};
 use twinrail_proto::domain::Name;
 
+use super::foreign;
+
 const RELOAD_EVERY: Duration = Duration::from_secs(1);
 
 pub struct Catalog {
@@ -27,11 +29,11 @@ impl Catalog {
         self.definitions.lock().iter().find(|application| application.name == *name).cloned()
     }
 
-    /// The files are read on another thread, so that a slow system disk cannot delay a failover.
+    /// If the files do not answer, the last definitions stay.
     pub async fn reload(&self) {
         let Some(directory) = self.directory.clone() else { return };
         let mut definitions = self.current();
-        let reloaded = tokio::task::spawn_blocking(move || {
+        let reloaded = foreign::run(directory.display().to_string(), move || {
             definitions.reload(&directory);
             definitions
         });

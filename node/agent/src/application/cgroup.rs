@@ -1,5 +1,7 @@
 //! The control group of a service. It finds every process that `start` left behind, however it detached.
 
+#![expect(clippy::disallowed_methods, reason = "/sys and /proc")]
+
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -30,6 +32,22 @@ impl Cgroup {
 
     pub fn path(&self) -> &Path {
         &self.0
+    }
+
+    pub fn exists(&self) -> bool {
+        self.0.exists()
+    }
+
+    pub fn read(&self, file: &str) -> Option<String> {
+        std::fs::read_to_string(self.0.join(file)).ok()
+    }
+
+    /// For a group without the memory controller, as a script's usually is. Shared pages count for each process.
+    pub fn resident_bytes(&self) -> Option<u64> {
+        let pages =
+            |pid| std::fs::read_to_string(format!("/proc/{pid}/statm")).ok()?.split(' ').nth(1)?.parse::<u64>().ok();
+        let pages = self.members().into_iter().filter_map(pages).reduce(u64::saturating_add)?;
+        Some(pages * rustix::param::page_size() as u64)
     }
 
     pub fn limit_memory(&self, bytes: u64) -> std::io::Result<()> {

@@ -1,8 +1,9 @@
 //! Runs an application's health check once.
 
 use std::fmt::Display;
-use std::io::{self, ErrorKind};
+use std::io::{self, ErrorKind, Read};
 use std::net::{IpAddr, SocketAddr};
+use std::path::Path;
 use std::time::Duration;
 
 use http::Uri;
@@ -13,13 +14,16 @@ use twinrail_common::config::{CheckConfig, CheckTarget};
 use twinrail_datapath::reset_inherited_settings;
 
 use super::backlog::is_left_waiting;
-use super::command::{Ending, after, run_tool};
+use super::command::{Ending, after, run_named};
+use super::foreign;
 use super::http_get::get;
 use super::network::Network;
 use super::surroundings::Surroundings;
 
 /// A shell exits with these if it cannot execute a program, or does not find it.
 const NOT_EXECUTED: [i32; 2] = [126, 127];
+/// The start of a process blocks its parent until the program is loaded, so a shell loads the check's.
+const WRAPPER: &str = r#"exec "$0" "$@""#;
 
 #[derive(Debug, PartialEq)]
 pub enum Failure {
@@ -47,10 +51,13 @@ pub async fn run(
     };
     match check.target(address).map_err(Failure::Checker)? {
         CheckTarget::Command(program, arguments) => {
-            let mut command = surroundings.command(program).map_err(Failure::Checker)?;
-            command.args(arguments).envs(variables.iter().cloned()).current_dir("/");
+            let program = Path::new(&program);
+            reach(program).await.map_err(Failure::Checker)?;
+            let mut command = surroundings.command("/bin/sh").map_err(Failure::Checker)?;
+            command.args(["-c", WRAPPER]).arg(program).args(arguments).envs(variables.iter().cloned()).current_dir("/");
             reset_inherited_settings(command.as_std_mut());
-            run_tool(&mut command, "", after(limit)).await.map(|_| None).map_err(|failure| match failure.ending {
+            let ended = run_named(&program.to_string_lossy(), &mut command, "", after(limit)).await;
+            ended.map(|_| None).map_err(|failure| match failure.ending {
                 Ending::NotRun => Failure::Checker(failure.to_string()),
                 Ending::Exited(Some(status)) if NOT_EXECUTED.contains(&status) => Failure::Checker(failure.to_string()),
                 Ending::Exited(Some(status)) => answered(status, failure.to_string()),
@@ -85,6 +92,16 @@ pub async fn run(
             }
         }
     }
+}
+
+/// Fails if the program's file system does not answer. The check would time out, and the service would get the blame.
+#[expect(clippy::disallowed_methods, reason = "it runs through `foreign`")]
+async fn reach(program: &Path) -> Result<(), String> {
+    let path = program.to_owned();
+    foreign::run(program.display().to_string(), move || {
+        _ = std::fs::File::open(path).map(|mut file| file.read(&mut [0]))
+    })
+    .await
 }
 
 /// Tries each of the peers in turn.
@@ -195,11 +212,20 @@ mod tests {
         }
     }
 
+    #[tokio::test(start_paused = true)]
+    async fn a_program_whose_file_hangs_says_nothing_about_the_service() {
+        let directory = tempfile::tempdir().unwrap();
+        let program = directory.path().join("check");
+        rustix::fs::mkfifoat(rustix::fs::CWD, &program, rustix::fs::Mode::RWXU).unwrap();
+        let verdict = check(&format!("command = [{program:?}]")).await;
+        assert!(verdict.starts_with("unusable: the file system of"), "{verdict}");
+    }
+
     #[tokio::test]
     async fn a_command_that_cannot_run_says_nothing_about_the_service() {
         for (command, expected) in [
-            ("'/no/such/program'", "unusable: /no/such/program cannot be run"),
-            ("'/dev/null'", "unusable: /dev/null cannot be run"),
+            ("'/no/such/program'", "unusable: /no/such/program failed (exit status: 127)"),
+            ("'/dev/null'", "unusable: /dev/null failed (exit status: 126)"),
             ("'/bin/sh', '-c', 'no-such-program'", "unusable: /bin/sh failed (exit status: 127)"),
             ("'/bin/sh', '-c', 'exit 2'", "starting: /bin/sh failed (exit status: 2)"),
             (

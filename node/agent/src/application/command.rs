@@ -28,6 +28,13 @@ impl Drop for KillOnDrop {
     }
 }
 
+/// What becomes of a command whose future is dropped.
+#[derive(Clone, Copy, PartialEq)]
+pub enum IfCancelled {
+    Kill,
+    Leave,
+}
+
 /// How a command has failed, and what it printed.
 #[derive(Debug)]
 pub struct Failure {
@@ -57,16 +64,19 @@ pub async fn run(
     input: &str,
     timeout: impl Future<Output = Duration>,
     output: File,
+    if_cancelled: IfCancelled,
 ) -> Result<String, Failure> {
     let ended = async {
         command.stdin(holding(input)?).stdout(output.try_clone()?).stderr(output.try_clone()?);
         twinrail_common::process::systemd::VARIABLES.iter().for_each(|it| _ = command.env_remove(it));
         let mut child = command.process_group(0).spawn()?;
-        let mut unfinished = KillOnDrop(child.id().and_then(|it| Pid::from_raw(it as i32)));
+        let group = child.id().and_then(|it| Pid::from_raw(it as i32));
+        let mut unfinished = KillOnDrop(group.filter(|_| if_cancelled == IfCancelled::Kill));
         let status = tokio::select! {
             biased;
             status = child.wait() => status?,
             limit = timeout => {
+                drop(KillOnDrop(group));
                 return Ok(Some((Ending::TimedOut, format!("did not finish within {} s", limit.as_secs()))));
             }
             never = logs::keep_trimming(&output) => match never {},
@@ -99,9 +109,19 @@ pub async fn run_tool(
     timeout: impl Future<Output = Duration>,
 ) -> Result<String, Failure> {
     let name = command.as_std().get_program().to_string_lossy().into_owned();
+    run_named(&name, command, input, timeout).await
+}
+
+/// The same for a command whose program is only a wrapper.
+pub async fn run_named(
+    name: &str,
+    command: &mut Command,
+    input: &str,
+    timeout: impl Future<Output = Duration>,
+) -> Result<String, Failure> {
     let output = logs::temporary()
         .map_err(|error| Failure { ending: Ending::NotRun, text: format!("cannot run {name}: {error}") })?;
-    let ended = run(command.env("LC_ALL", "C"), input, timeout, output).await;
+    let ended = run(command.env("LC_ALL", "C"), input, timeout, output, IfCancelled::Kill).await;
     ended.map_err(|Failure { ending, text }| Failure { ending, text: format!("{name} {text}") })
 }
 

@@ -83,6 +83,7 @@ pub async fn search_for_remains(device: &Path, label: &str) -> Result<(), Proble
     Ok(())
 }
 
+#[expect(clippy::disallowed_methods, reason = "/dev")]
 async fn size(device: &Path, label: &str) -> Result<u64, Problem> {
     let size = match device.metadata() {
         Ok(metadata) if metadata.is_file() => Ok(metadata.len().to_string()),

@@ -1,7 +1,5 @@
 //! What an operator should know of an application beyond its state. No decision depends on it.
 
-use std::collections::BTreeMap;
-use std::path::PathBuf;
 use std::time::{Duration, SystemTime};
 
 use tokio::time::Instant;
@@ -10,17 +8,16 @@ use twinrail_failover::application::{self, Goal, State};
 use twinrail_proto::grpc::convert::{duration, write_move_problem};
 use twinrail_proto::grpc::v1::{ApplicationStatus, CheckState, Problem, Reason, ServiceCheck};
 
-use super::space;
+use super::file_systems::FileSystems;
+use super::gateways::Gateways;
 
 /// Longer than the supplied alert rules wait for a warning.
 const WARN_OF_FAILURE_FOR: Duration = Duration::from_mins(10);
-const CHECK_SPACE_EVERY: Duration = Duration::from_secs(5);
 
 #[derive(Default)]
 pub struct Diagnosis {
-    /// By mount point.
-    lack_of_space: BTreeMap<PathBuf, Problem>,
-    space_checked: Option<Instant>,
+    pub file_systems: FileSystems,
+    pub gateways: Gateways,
     last_pass: Option<SystemTime>,
     /// The application has run since its last failure or requested stop.
     has_run: bool,
@@ -40,31 +37,28 @@ struct Failure {
 pub struct CheckResults {
     pub has_latest_passed: Option<bool>,
     pub last_pass: Option<SystemTime>,
+    /// The number of runs, and their total duration.
+    pub runs: u64,
+    pub duration: Duration,
+}
+
+impl CheckResults {
+    pub fn note_run(&mut self, has_passed: bool, took: Duration) {
+        self.has_latest_passed = Some(has_passed);
+        self.last_pass = has_passed.then(SystemTime::now).or(self.last_pass);
+        self.runs += 1;
+        self.duration += took;
+    }
 }
 
 impl Diagnosis {
-    /// A file system that does not answer keeps its last result.
-    pub async fn check_space(&mut self, mount_points: Vec<PathBuf>) {
-        self.lack_of_space.retain(|path, _| mount_points.contains(path));
-        if mount_points.is_empty() || self.space_checked.is_some_and(|at| at.elapsed() < CHECK_SPACE_EVERY) {
-            return;
-        }
-        for path in mount_points {
-            if let Ok(found) = space::check(&path).await {
-                self.lack_of_space.remove(&path);
-                self.lack_of_space.extend(found.map(|problem| (path, problem)));
-            }
-        }
-        self.space_checked = Some(Instant::now());
-    }
-
     pub fn note_state(&mut self, goal: &Goal, state: State, failure: Option<&application::Problem>) {
-        use Reason::{CheckFailed, FileSystemFailed, MountFailed, ServiceFailed};
+        use Reason::{CheckFailed, FileSystemFailed, FileSystemFull, MountFailed, ServiceFailed};
         let should_run = !goal.is_suspended() && !goal.stopped && goal.stopping_since == 0;
         self.has_run = should_run && (self.has_run || state == State::Running);
         // The directors list the outages of adapters themselves.
         if let Some(problem) = failure.map(write_move_problem)
-            && matches!(problem.reason(), ServiceFailed | CheckFailed | FileSystemFailed | MountFailed)
+            && matches!(problem.reason(), ServiceFailed | CheckFailed | FileSystemFailed | FileSystemFull | MountFailed)
             && std::mem::take(&mut self.has_run)
         {
             let warn_until = Instant::now() + WARN_OF_FAILURE_FOR;
@@ -103,7 +97,7 @@ impl Diagnosis {
             )
         });
         ApplicationStatus {
-            warnings: self.lack_of_space.values().cloned().chain(recovered).collect(),
+            warnings: self.file_systems.problems().chain(self.gateways.problem()).chain(recovered).collect(),
             last_failure: last.map(|failure| failure.problem.clone()),
             last_failure_time: last.map(|failure| failure.time.into()),
             ..ApplicationStatus::default()

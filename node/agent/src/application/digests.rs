@@ -1,11 +1,14 @@
 //! The digests by which the directors see whether a spare has the same application as a profile's server.
 
+#![expect(clippy::disallowed_methods, reason = "all of this runs through `foreign`")]
+
 use std::fs::File;
 use std::io::{self, Read};
+use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
 use sha2::{Digest, Sha256};
-use twinrail_common::config::ApplicationConfig;
+use twinrail_common::config::{ApplicationConfig, CheckConfig};
 use twinrail_proto::domain::{Digests, MAX_DIGESTS};
 
 use super::drop_in;
@@ -18,6 +21,15 @@ const UNIT: &str = "the name of the application's unit";
 const SCRIPT: &str = "the application's script";
 /// The files are read every few seconds. The rest of a longer one counts only by its length.
 const MAX_BYTES: u64 = 4 << 20;
+
+pub fn check_programs(application: &ApplicationConfig) -> Result<(), String> {
+    let checker = application.check.as_ref().and_then(CheckConfig::program);
+    application.script.as_deref().into_iter().chain(checker).try_for_each(|path| {
+        let metadata = path.metadata().map_err(|error| format!("{}: {error}", path.display()))?;
+        let is_executable = metadata.is_file() && metadata.permissions().mode() & 0o111 != 0;
+        if is_executable { Ok(()) } else { Err(format!("{} is not executable", path.display())) }
+    })
+}
 
 /// The unit's own files, and those in /etc that its commands name.
 pub fn files_of_unit(properties: &Properties) -> Vec<PathBuf> {

@@ -2,6 +2,8 @@
 //!
 //! It is in /run, and stays until the profile leaves, so it also applies when systemd or an operator starts the unit.
 
+#![expect(clippy::disallowed_methods, reason = "systemd's directory in /run")]
+
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 

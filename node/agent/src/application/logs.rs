@@ -1,5 +1,7 @@
 //! The files that take the output of scripts and commands. They are in memory, so their size is bounded.
 
+#![expect(clippy::disallowed_methods, reason = "the agent's records")]
+
 use std::convert::Infallible;
 use std::fs::{File, OpenOptions};
 use std::io::{self, Write};

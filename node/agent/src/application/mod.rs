@@ -18,6 +18,7 @@
 mod address_keeper;
 pub mod addresses;
 mod backlog;
+mod boot_record;
 mod catalog;
 mod cgroup;
 mod check;
@@ -30,7 +31,10 @@ mod diagnosis;
 mod digests;
 mod drop_in;
 mod exits;
+mod file_systems;
+mod foreign;
 mod formatting;
+mod gateways;
 mod guard;
 mod http_get;
 mod kernel_log;
@@ -54,12 +58,14 @@ mod service;
 mod setup;
 mod shutdown;
 mod space;
+mod start_script;
 mod steering;
 mod steering_keeper;
 mod surroundings;
 mod survey;
 mod systemctl;
 mod units;
+mod usage;
 mod volumes;
 mod watchdog;
 mod writers;
@@ -131,7 +137,9 @@ pub struct Shared {
     /// The last [`survey`] of each application.
     surveyed: Mutex<BTreeMap<Name, Defined>>,
     mount_dir: PathBuf,
+    state_dir: PathBuf,
     pub records: PathBuf,
+    pub usages: usage::Usages,
     /// The rail addresses of this server and its directors.
     rails: Mutex<Vec<IpAddr>>,
     /// The profile that uses each exclusive application.
@@ -161,7 +169,9 @@ impl Applications {
             logbooks: Default::default(),
             mount_dir: config.mount_dir.clone(),
             permits: Permits::load(&records, &inherited, clock::now()),
+            state_dir: config.state_dir.clone(),
             records,
+            usages: Default::default(),
             watchdog: Mutex::default(),
             rails: Mutex::default(),
             users: Mutex::default(),
@@ -354,6 +364,7 @@ impl Shared {
     }
 
     /// Whether the path is where the agent mounts file systems.
+    #[expect(clippy::disallowed_methods, reason = "the agent's directory of mount points")]
     pub fn is_own_mount(&self, path: &Path) -> bool {
         let directory = self.mount_dir.canonicalize().ok();
         path.ancestors().nth(2).is_some_and(|it| Some(it) == directory.as_deref())

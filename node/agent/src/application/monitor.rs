@@ -1,7 +1,7 @@
 //! Observes a started service, in a task of its own: its processes and its check. It changes nothing.
 //!
-//! A failure is blamed on the service only if the profile's disks can be read. The directors notice a silent array
-//! later than a check does. While the check itself cannot run, the service is judged by its processes alone.
+//! A failure is blamed on the service only if the profile's disks can be read, and its file systems take writes. The
+//! directors notice a silent array later than a check does. While the check itself cannot run, the service is judged by its processes alone.
 
 use std::net::IpAddr;
 use std::path::PathBuf;
@@ -17,12 +17,13 @@ use twinrail_common::status::reason::problem;
 use twinrail_failover::application::Health;
 use twinrail_proto::grpc::v1::{Problem, Reason};
 
+use super::cgroup::Cgroup;
 use super::check::Failure;
 use super::diagnosis::CheckResults;
-use super::mounts::{await_disks, probe_disks};
+use super::mounts::{Mounted, probe_disks};
 use super::report::read_problem;
 use super::service::{Processes, Service};
-use super::{check, listeners, survey};
+use super::{check, file_systems, listeners, survey};
 use crate::state::system::System;
 
 const WHILE_STARTING: Duration = Duration::from_millis(250);
@@ -38,7 +39,7 @@ pub struct Subject {
     pub address: Option<IpAddr>,
     /// Reads the services of the server's other profiles.
     pub neighbours: Box<dyn Fn() -> Vec<Service> + Send + Sync>,
-    pub disks: Vec<PathBuf>,
+    pub mounts: Vec<Mounted>,
     pub start_time: Option<SystemTime>,
     /// It has not been seen working since its last start.
     pub is_starting: bool,
@@ -53,6 +54,7 @@ pub struct Subject {
 pub struct Monitor {
     health: watch::Receiver<Health>,
     uid: Arc<OnceLock<u32>>,
+    cgroup: Arc<OnceLock<Option<Cgroup>>>,
     results: Arc<Mutex<CheckResults>>,
     _task: JoinSet<()>,
 }
@@ -71,7 +73,9 @@ impl Monitor {
         let (sender, health) = watch::channel(health);
         let now = Instant::now();
         let results = Arc::<Mutex<CheckResults>>::default();
+        let cgroup = Arc::<OnceLock<_>>::default();
         let observer = Observer {
+            cgroup: cgroup.clone(),
             subject,
             health: sender,
             results: results.clone(),
@@ -83,7 +87,7 @@ impl Monitor {
         let uid = Arc::new(OnceLock::new());
         let mut task = JoinSet::new();
         task.spawn(observer.run(uid.clone()));
-        Self { health, uid, results, _task: task }
+        Self { health, uid, cgroup, results, _task: task }
     }
 
     pub fn health(&mut self) -> Health {
@@ -92,6 +96,11 @@ impl Monitor {
 
     pub fn check_results(&self) -> CheckResults {
         *self.results.lock()
+    }
+
+    /// The service's control group, once that has had processes.
+    pub fn cgroup(&self) -> Option<Cgroup> {
+        self.cgroup.get()?.clone()
     }
 
     /// The user of the service, if that works.
@@ -120,7 +129,7 @@ impl Subject {
         let mut result = Ok(());
         for _ in 0..self.service.config.check.as_ref().map_or(0, |check| check.failures) {
             match self.check().await {
-                Err(failure @ Failure::Service(_)) if probe_disks(&self.disks).await.is_ok() => {
+                Err(failure @ Failure::Service(_)) if file_systems::probe(&self.mounts).await.is_ok() => {
                     result = Err(self.describe(&failure));
                 }
                 _ => return Ok(()),
@@ -180,6 +189,7 @@ struct Observer {
     subject: Subject,
     health: watch::Sender<Health>,
     results: Arc<Mutex<CheckResults>>,
+    cgroup: Arc<OnceLock<Option<Cgroup>>>,
     /// The beginning of the wait for a starting service.
     since: Instant,
     check_at: Instant,
@@ -203,7 +213,7 @@ impl Observer {
                     if !matches!(*self.health.borrow(), Health::Unknown { .. }) {
                         self.publish(Health::Unknown { problem: read_problem(problem), since: clock::now() });
                     }
-                    await_disks(&self.subject.disks).await;
+                    file_systems::await_answers(&self.subject.mounts).await;
                     self.since = Instant::now();
                     self.failures = 0;
                 }
@@ -230,6 +240,9 @@ impl Observer {
         if let Some(how) = self.how_it_ended(&processes).await {
             self.results.lock().has_latest_passed = None;
             return self.exited(&how).await;
+        }
+        if processes != Processes::None && self.cgroup.get().is_none() {
+            _ = self.cgroup.set(self.subject.service.present_cgroup(&self.subject.logs).await);
         }
         // A check notices the failure of a unit without processes, but a kill would still miss them.
         let config = &self.subject.service.config;
@@ -272,8 +285,8 @@ impl Observer {
         if matches!(&*self.health.borrow(), Health::Failed(known) if known.reason == reason.as_str_name()) {
             return Ok(None);
         }
-        let Subject { service, logs, disks, start_time, .. } = &self.subject;
-        probe_disks(disks).await?;
+        let Subject { service, logs, mounts, start_time, .. } = &self.subject;
+        file_systems::probe(mounts).await?;
         let output = service.last_output(logs, *start_time).await;
         let text = format!("service '{}' has exited: {how}{output}", service.config.name);
         Ok(Some(Health::Failed(read_problem(problem(reason, text)))))
@@ -286,10 +299,10 @@ impl Observer {
             return Ok(None);
         };
         self.check_at = Instant::now() + Duration::from_secs(check.interval_s);
+        let began = Instant::now();
         let result = self.subject.check().await;
-        self.results.lock().has_latest_passed = Some(result.is_ok());
+        self.results.lock().note_run(result.is_ok(), began.elapsed());
         let Err(failure) = result else {
-            self.results.lock().last_pass = Some(SystemTime::now());
             self.failures = 0;
             return Ok(Some(Health::Working(warning.map(read_problem))));
         };
@@ -308,10 +321,16 @@ impl Observer {
             }
             Failure::Service(_) => {}
         }
-        probe_disks(&self.subject.disks).await?;
         self.failures += 1;
+        let has_failed = self.failures >= check.failures && !may_still_start;
+        // A write would slow a start down, whose check fails several times a second.
+        if has_failed {
+            file_systems::probe(&self.subject.mounts).await?;
+        } else {
+            probe_disks(&file_systems::devices(&self.subject.mounts)).await?;
+        }
         Ok(Some(match *self.health.borrow() {
-            _ if self.failures >= check.failures && !may_still_start => Health::Failed(problem),
+            _ if has_failed => Health::Failed(problem),
             Health::Working(_) => Health::Working(Some(problem)),
             _ => Health::Pending(Some(problem)),
         }))

@@ -3,6 +3,8 @@
 //! The directory stays on the server's own disk, with mode 000 and the immutable attribute. Root can still enter it,
 //! but cannot write to it. A missing directory would not do, because programs create their data directories.
 
+#![expect(clippy::disallowed_methods, reason = "the agent's mount points, while nothing is mounted on them")]
+
 use std::fs::{DirEntry, File, Permissions};
 use std::io;
 use std::os::unix::fs::PermissionsExt;

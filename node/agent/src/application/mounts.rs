@@ -1,5 +1,7 @@
 //! Mounts of a profile's file systems, with util-linux. No path comes from the API, and only options from a fixed list.
 
+#![expect(clippy::disallowed_methods, reason = "/dev, and the agent's own links")]
+
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -19,7 +21,7 @@ use crate::vhba::FLUSH_WITHOUT_DIRECTOR;
 use crate::vhba::{disk_sequence, is_mount_point, mount_options};
 
 /// Replaying a journal or writing out a large cache takes minutes.
-const TIMEOUT: Duration = Duration::from_secs(600);
+pub const TIMEOUT: Duration = Duration::from_secs(600);
 /// A stop script may return while its process is still exiting.
 const BUSY_FOR: Duration = Duration::from_secs(3);
 const RETRY: Duration = Duration::from_millis(20);
@@ -120,6 +122,10 @@ impl Mounted {
         self.disk.is_root || self.disk.is_raw
     }
 
+    pub fn is_writable_file_system(&self) -> bool {
+        !self.is_link() && !self.disk.read_only
+    }
+
     fn mount_link(&self) -> Result<(), Problem> {
         mount_point::remove(&self.path);
         root_disk::link(&self.device(), &self.path)
@@ -207,7 +213,7 @@ impl Mounted {
         }
     }
 
-    fn device(&self) -> PathBuf {
+    pub fn device(&self) -> PathBuf {
         match self.disk.partition {
             _ if self.disk.is_root => root_disk::device(&self.node),
             0 => self.node.clone(),

@@ -10,15 +10,16 @@ use tokio::time::sleep;
 use twinrail_common::clock;
 use twinrail_common::status::reason::problem;
 use twinrail_failover::Moment;
-use twinrail_failover::application::{self, Action, CHECK_EVERY, Goal, Host, Outcome, Progress, Supervisor};
+use twinrail_failover::application::{self, Action, CHECK_EVERY, Goal, Host, Outcome, Progress, Record, Supervisor};
 use twinrail_proto::domain::Name;
+use twinrail_proto::grpc::internal::v1::ApplicationUsage;
 use twinrail_proto::grpc::v1::{ApplicationStatus, Problem, Reason};
 
+use super::boot_record::BootRecord;
 use super::diagnosis::Diagnosis;
 use super::formatting::{Unclaimed, format_blank_disks};
 use super::logbook::Logbook;
 use super::monitor::Monitor;
-use super::mounts::probe_disks;
 use super::network::Network;
 use super::plan::{Devices, Granted, Plan};
 use super::probes::Probes;
@@ -26,7 +27,7 @@ use super::report::{Findings, Reported, read_problem};
 use super::service::Service;
 use super::setup::Setup;
 use super::surroundings::Surroundings;
-use super::{Shared, addresses, units, volumes, writers};
+use super::{Shared, addresses, file_systems, units, volumes, writers};
 use crate::state::system::System;
 
 #[derive(Clone, Debug, PartialEq)]
@@ -52,6 +53,7 @@ pub struct Performer {
     profile: Name,
     shared: Arc<Shared>,
     setup: Setup,
+    boot_record: BootRecord,
     probes: Probes,
     monitor: Option<Monitor>,
     /// The last plan, and the number of plans before it.
@@ -68,6 +70,10 @@ pub struct Performer {
 impl Performer {
     pub fn new(profile: Name, shared: Arc<Shared>, reports: watch::Sender<Option<Reported>>) -> Self {
         let mut setup = Setup::load(&shared.records, &profile);
+        let boot_record = BootRecord::load(&shared.state_dir, &profile);
+        if setup.record == Record::default() {
+            setup.record = boot_record.stored;
+        }
         setup.adopt(|name| shared.catalog.get(name));
         let logbook = shared.logbooks.open(&profile, &shared.records);
         if let Some(service) = &setup.service {
@@ -80,6 +86,7 @@ impl Performer {
             profile,
             shared,
             setup,
+            boot_record,
             probes: Probes::default(),
             monitor: None,
             plan: None,
@@ -111,6 +118,7 @@ impl Performer {
             let host = self.observe(situation);
             let action = supervisor.next(outcome, goal, &host, clock::now());
             self.setup.keep_record(supervisor.record());
+            self.boot_record.keep(supervisor.record());
             self.monitor.take_if(|_| !supervisor.is_monitoring());
             self.publish(&supervisor, action, situation);
             self.logbook.note_action(action, host.service.is_some());
@@ -138,6 +146,7 @@ impl Performer {
         }
         self.remove_own_network();
         shared.awaited_disks.lock().remove(&profile);
+        shared.usages.remove(&profile);
         drop(receiver);
         shared.news.notify_one();
     }
@@ -223,6 +232,13 @@ impl Performer {
         let goal = plan.goal(self.version);
         self.diagnosis.note_state(&goal, progress.state(), progress.failure());
         let results = self.monitor.as_ref().map(Monitor::check_results).unwrap_or_default();
+        let usage = ApplicationUsage {
+            checks: results.runs,
+            check_us: results.duration.as_micros() as u64,
+            file_systems: self.diagnosis.file_systems.sizes().collect(),
+            ..ApplicationUsage::default()
+        };
+        self.shared.usages.set(&self.profile, self.monitor.as_ref().and_then(Monitor::cgroup), usage);
         let config = plan.service.as_ref().and_then(|name| self.shared.application(name).ok());
         let check =
             config.map(|config| self.diagnosis.check(config.check.as_ref().map(|check| check.interval_s), results));
@@ -241,6 +257,9 @@ impl Performer {
             // A failure is reported by the next arrival.
             _ = self.setup.keep_addresses();
         }
+        // An outage of the vNICs explains any silence.
+        let is_connected = situation.is_some_and(|it| it.devices.missing.is_none() && !it.devices.lacks_lan);
+        self.diagnosis.gateways.watch(if is_connected { self.setup.configured_nics() } else { Vec::new() });
         let is_in_use = self.setup.service.as_ref().is_some_and(|service| service.network.is_own());
         if plan.is_some_and(|plan| !plan.network.is_own()) && !is_in_use {
             self.remove_own_network();
@@ -272,9 +291,11 @@ impl Performer {
             Action::Remove { kill_after } => self.remove(kill_after).await,
             Action::CheckMounts => {
                 self.setup.mount_fault().await.map_or(Ok(()), Err)?;
-                self.diagnosis.check_space(self.setup.writable_mount_points()).await;
+                self.diagnosis.file_systems.check(self.setup.mounts()).await;
             }
-            Action::CheckDisks => probe_disks(&self.setup.disks()).await?,
+            Action::CheckDisks => {
+                file_systems::probe(&self.setup.mounts().values().cloned().collect::<Vec<_>>()).await?
+            }
             Action::CheckService => {
                 if let Some(subject) = self.setup.subject(&here().plan, self.shared.system.as_ref()) {
                     subject.responds().await?;

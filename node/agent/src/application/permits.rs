@@ -3,6 +3,8 @@
 //! The permits of running services are also kept in `run_dir`, so the device daemon and a new agent enforce the same
 //! deadlines.
 
+#![expect(clippy::disallowed_methods, reason = "the agent's records")]
+
 use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::path::{Path, PathBuf};

@@ -15,7 +15,7 @@ use twinrail_proto::grpc::v1::{Problem, Reason};
 
 use super::network::Network;
 use crate::message::MessageError;
-use crate::status::Status;
+use crate::status::{Adapter, Status};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Plan {
@@ -99,6 +99,8 @@ pub struct Disk {
 pub struct Devices {
     /// The cause of an outage: the first device that is not ready, or whose director has no lease for the profile.
     pub missing: Option<Problem>,
+    /// The home of a vNIC does not reach its LAN. That is no outage, because the application may not need the LAN to run.
+    pub lacks_lan: bool,
     /// The block device of each mount's LUN, if it has one.
     pub nodes: BTreeMap<Name, Node>,
     /// The number of reads and writes that have failed on the profile's vHBAs.
@@ -231,7 +233,7 @@ impl Plan {
         let adapters = || status.adapters.iter().filter(|it| it.profile == profile.as_str());
         let needed = adapters().filter(|it| self.service.is_some() || is_planned(it.id));
         let mut missing = needed.into_iter().find_map(|it| {
-            let cause = it.problem.as_ref()?;
+            let cause = it.problem.as_ref().filter(|_| !it.lacks_lan())?;
             Some(problem(
                 Reason::from_str_name(&cause.reason).unwrap_or(Reason::Unknown),
                 format!("{}: {}", it.name, cause.text),
@@ -257,6 +259,11 @@ impl Plan {
             };
             missing.get_or_insert_with(|| problem(reason, format!("mount {name} needs LUN {}, but {cause}", disk.lun)));
         }
-        Devices { missing, nodes, errors: adapters().map(|adapter| adapter.errors).sum() }
+        Devices {
+            missing,
+            nodes,
+            lacks_lan: adapters().any(Adapter::lacks_lan),
+            errors: adapters().map(|adapter| adapter.errors).sum(),
+        }
     }
 }

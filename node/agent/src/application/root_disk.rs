@@ -1,6 +1,8 @@
 //! The boot LUN of a diskless server. The system mounts it itself, so its "mount point" is only a link to the device, for
 //! the script of the service `os`.
 
+#![expect(clippy::disallowed_methods, reason = "/dev, and the agent's own links")]
+
 use std::io;
 use std::path::{Path, PathBuf};
 

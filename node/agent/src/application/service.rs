@@ -16,14 +16,15 @@ use twinrail_proto::domain::Name;
 use twinrail_proto::grpc::v1::{Problem, Reason};
 
 use super::cgroup::Cgroup;
-use super::command::{QUERY_TIMEOUT, after, run, tail};
+use super::command::{IfCancelled, QUERY_TIMEOUT, after, run, tail};
 use super::network::Network;
+use super::start_script::{self, StartScript};
 use super::surroundings::Surroundings;
 use super::systemctl::{Properties, control_unit, journal, kill_unit, stop_unit};
 use super::{check, drop_in, logs};
 
-/// Joins the control group, and runs the script.
-const WRAPPER: &str = r#"{ echo $$ > "$2"; } 2> /dev/null; exec "$0" "$1""#;
+/// The start of a process blocks its parent until the program is loaded, so a shell loads the script.
+const STOP_WRAPPER: &str = r#"exec "$0" stop"#;
 /// The time that a script gets after its processes were killed. It is shorter than the watchdog's margin.
 const CLEANS_UP_WITHIN: Duration = Duration::from_millis(250);
 
@@ -163,7 +164,7 @@ impl Service {
             Some(unit) => Cgroup::at(Properties::of(&unit, "ControlGroup").await.ok()?.get("ControlGroup")),
             None => self.cgroup(logs),
         };
-        cgroup.filter(|cgroup| cgroup.path().exists())
+        cgroup.filter(Cgroup::exists)
     }
 
     /// The last part of the path of the control group that has the service's processes.
@@ -208,6 +209,7 @@ impl Service {
     }
 
     /// A sentence to append to an error, with the end of what the service has logged since it was started.
+    #[expect(clippy::disallowed_methods, reason = "the agent's records")]
     pub async fn last_output(&self, logs: &Path, start_time: Option<SystemTime>) -> String {
         let output = match self.config.unit_for(&self.profile).zip(start_time) {
             Some((unit, since)) => journal(&unit, since).await,
@@ -285,18 +287,111 @@ impl Service {
     }
 
     async fn run_script(&self, script: &Path, action: Action, directory: &Path) -> Result<(), String> {
-        let verb = action.verb();
+        let failed = |cause| format!("{} {cause}", script.display());
+        let start = StartScript::of(directory, &self.profile);
+        if action == Action::Start
+            && let Some(result) = self.continue_start(&start, directory).await
+        {
+            return result.map_err(failed);
+        }
+        // A start must not act after the stop.
+        start.end();
         // A full file system must not prevent a stop.
         let output = logs::open(&self.log(directory, action)).or_else(|_| logs::temporary());
         let output = output.map_err(|error| format!("cannot create a file for its output: {error}"))?;
         let mut command = self.surroundings().command("/bin/sh")?;
-        let cgroup =
-            self.cgroup(directory).filter(|_| action == Action::Start).map(|cgroup| cgroup.path().join("cgroup.procs"));
-        command.args(["-c", WRAPPER]).arg(script).arg(verb).arg(cgroup.unwrap_or("/dev/null".into())).current_dir("/");
-        command.envs((action == Action::Kill).then_some(("TWINRAIL_KILL", "1")));
+        let if_cancelled = if action == Action::Start {
+            let members =
+                self.cgroup(directory).map_or("/dev/null".into(), |cgroup| cgroup.path().join("cgroup.procs"));
+            command.args(["-c", start_script::WRAPPER]).arg(script).arg(members).arg(&start.file);
+            IfCancelled::Leave
+        } else {
+            command.args(["-c", STOP_WRAPPER]).arg(script);
+            IfCancelled::Kill
+        };
+        command.current_dir("/").envs((action == Action::Kill).then_some(("TWINRAIL_KILL", "1")));
         command.envs(self.variables()).env("TWINRAIL_TIMEOUT_S", self.limit(action).as_secs().to_string());
         reset_inherited_settings(command.as_std_mut());
-        let ended = run(&mut command, "", self.timeout(action), output).await;
-        ended.map(drop).map_err(|cause| format!("{} {cause}", script.display()))
+        let ended = run(&mut command, "", self.timeout(action), output, if_cancelled).await;
+        start.end();
+        ended.map(drop).map_err(|cause| failed(cause.to_string()))
+    }
+
+    /// The result of the start that a previous agent has left. `None`: the script must be run.
+    async fn continue_start(&self, start: &StartScript, directory: &Path) -> Option<Result<(), String>> {
+        if !start.is_running() {
+            return (start.end() == Some(0) && self.script_left_processes(directory)).then_some(Ok(()));
+        }
+        tracing::info!(profile = %self.profile, "waiting for the start script that the previous agent ran");
+        let waited = tokio::select! {
+            () = start.wait() => None,
+            limit = self.timeout(Action::Start) => Some(limit),
+        };
+        let how = match (start.end(), waited) {
+            (Some(0), _) => return Some(Ok(())),
+            (Some(status), _) => format!("failed (exit status: {status})"),
+            (None, Some(limit)) => format!("did not finish within {} s", limit.as_secs()),
+            (None, None) => "was killed".to_owned(),
+        };
+        Some(Err(how + &self.last_output(directory, None).await))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::os::unix::fs::PermissionsExt;
+
+    use super::*;
+
+    /// Its `start` notes each run, and then waits for a file with its exit status.
+    const SCRIPT: &str = r#"#!/bin/sh
+        [ "$1" = start ] || exit 0
+        echo run >> "$0.runs"
+        until [ -s "$0.status" ]; do sleep 0.02; done
+        exit "$(cat "$0.status")""#;
+
+    /// Returns a service whose start is in progress, and was left by its agent.
+    async fn abandoned(directory: &Path) -> Service {
+        let script = directory.join("script");
+        std::fs::write(directory.join("text"), SCRIPT).unwrap();
+        // A copy that this process has written could still be open in another test's child, and would not run.
+        std::process::Command::new("cp").arg(directory.join("text")).arg(&script).status().unwrap();
+        std::fs::set_permissions(&script, PermissionsExt::from_mode(0o755)).unwrap();
+        let config = serde_json::json!({ "name": "web", "script": script });
+        let record =
+            serde_json::json!({ "config": config, "profile": "shop", "mount_directory": "/none", "addresses": "" });
+        let service: Service = serde_json::from_value(record).unwrap();
+        let has_begun = async {
+            while !script.with_extension("runs").exists() {
+                tokio::time::sleep(Duration::from_millis(10)).await;
+            }
+        };
+        tokio::select! {
+            ended = service.start(directory) => panic!("{ended:?}"),
+            () = has_begun => service.clone(),
+        }
+    }
+
+    #[tokio::test]
+    async fn the_next_agent_waits_for_a_start_script_and_gets_its_result() {
+        for (status, is_started) in [("0", true), ("3", false)] {
+            let directory = tempfile::tempdir().unwrap();
+            let (directory, service) = (directory.path(), abandoned(directory.path()).await);
+            let finish = async { std::fs::write(directory.join("script.status"), status).unwrap() };
+            let (result, ()) = tokio::join!(biased; service.start(directory), finish);
+            assert_eq!(result.is_ok(), is_started, "{result:?}");
+            assert_eq!(std::fs::read_to_string(directory.join("script.runs")).unwrap(), "run\n");
+        }
+    }
+
+    #[tokio::test]
+    async fn a_stop_ends_the_start_script_of_the_previous_agent() {
+        let directory = tempfile::tempdir().unwrap();
+        let service = abandoned(directory.path()).await;
+        let start = StartScript::of(directory.path(), &service.profile);
+        let record = std::fs::read(&start.file).unwrap();
+        service.stop(directory.path()).await.unwrap();
+        std::fs::write(&start.file, record).unwrap();
+        timeout(Duration::from_secs(60), start.wait()).await.unwrap();
     }
 }

@@ -3,6 +3,8 @@
 //! The record is a file in `run_dir`, so it outlives the agent but not a reboot. An entry is written before its action
 //! begins: the next agent, or `server leave`, then knows everything that may have to be undone.
 
+#![expect(clippy::disallowed_methods, reason = "the agent's records")]
+
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
@@ -157,7 +159,7 @@ impl Setup {
             address: original.or(addresses.first().copied()),
             service,
             logs: self.directory().to_owned(),
-            disks: self.disks(),
+            mounts: self.mounts.values().cloned().collect(),
             start_time: self.start_time,
             is_starting: self.record.history.is_starting,
             had_processes: self.had_processes,
@@ -182,9 +184,13 @@ impl Setup {
         self.mounts.values().map(|mounted| mounted.node.clone()).collect()
     }
 
-    pub fn writable_mount_points(&self) -> Vec<PathBuf> {
-        let writable = self.mounts.values().filter(|mounted| !mounted.is_link() && !mounted.disk.read_only);
-        writable.map(|mounted| mounted.path.clone()).collect()
+    pub fn mounts(&self) -> &BTreeMap<Name, Mounted> {
+        &self.mounts
+    }
+
+    /// The vNICs that are completely configured.
+    pub fn configured_nics(&self) -> Vec<Nic> {
+        self.nics.values().filter(|(_, index)| index.is_some()).map(|(nic, _)| nic.clone()).collect()
     }
 
     /// The first file system that is unmounted, read-only or shut down.

@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use twinrail_common::status::reason::problem;
+use twinrail_proto::grpc::internal::v1::application_usage::FileSystem;
 use twinrail_proto::grpc::v1::{Problem, Reason};
 
 use super::command::query;
@@ -11,12 +12,20 @@ const NEARLY_FULL_PERCENT: u64 = 90;
 /// File systems refuse writes before their last block is used. With less than 1 % and less than this, one is full.
 const FULL_BELOW_BYTES: u64 = 16 << 20;
 
+pub struct Space {
+    pub size: FileSystem,
+    pub lack: Option<Problem>,
+}
+
 /// A child process asks, because the agent must never wait for a disk. Blocks reserved for root count as unavailable.
-pub async fn check(mount_point: &Path) -> Result<Option<Problem>, String> {
+pub async fn check(mount_point: &Path) -> Result<Space, String> {
     let path = mount_point.to_string_lossy();
     let output = query("stat", &["--file-system", "--format=%S %b %f %a %c %d", "--", &path]).await?;
     let numbers: Vec<u64> = output.split_whitespace().flat_map(str::parse).collect();
-    Ok(judge(&path, numbers.try_into().map_err(|_| format!("cannot read the free space of {path}"))?))
+    let numbers: [u64; 6] = numbers.try_into().map_err(|_| format!("cannot read the free space of {path}"))?;
+    let [block_size, blocks, _, available, ..] = numbers;
+    let size = FileSystem { size_bytes: blocks * block_size, free_bytes: available * block_size };
+    Ok(Space { size, lack: judge(&path, numbers) })
 }
 
 fn judge(path: &str, [block_size, blocks, free, available, inodes, free_inodes]: [u64; 6]) -> Option<Problem> {

@@ -4,6 +4,8 @@
 //! The mounts are in `MOUNT_DIR/self`, and also at their usual path. A copy whose files still name the original's
 //! directory thus finds nothing there, and cannot create it.
 
+#![expect(clippy::disallowed_methods, reason = "the agent's directories, and the resolver's configuration")]
+
 use std::ffi::OsStr;
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};

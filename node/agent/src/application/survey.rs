@@ -1,12 +1,10 @@
 //! Whether the server could start its applications. Planned moves and the coverage by spares both depend on it.
 
 use std::collections::BTreeMap;
-use std::os::unix::fs::PermissionsExt;
-use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use twinrail_common::config::{ApplicationConfig, CheckConfig};
+use twinrail_common::config::ApplicationConfig;
 use twinrail_common::status::reason::problem;
 use twinrail_failover::spares::Defined;
 use twinrail_proto::domain::Digests;
@@ -14,7 +12,7 @@ use twinrail_proto::grpc::v1::Reason;
 
 use super::command::query;
 use super::systemctl::Properties;
-use super::{Shared, digests};
+use super::{Shared, digests, foreign};
 
 const SURVEY_EVERY: Duration = Duration::from_secs(5);
 
@@ -45,13 +43,14 @@ pub async fn examine(application: &ApplicationConfig) -> Defined {
 
 /// Returns the ID of the application's user, if it has one, and its digests.
 async fn check_parts(application: &ApplicationConfig) -> Result<(Option<u32>, Digests), String> {
-    let checker = application.check.as_ref().and_then(CheckConfig::program);
-    application.script.as_deref().into_iter().chain(checker).try_for_each(check_program)?;
-    let (unit_user, unit_files) = check_unit(application).await?;
-    let uid = find_user(application.user.clone().or(unit_user)).await?;
-    let application = application.clone();
-    let digests = tokio::task::spawn_blocking(move || digests::of(&application, unit_files)).await;
-    Ok((uid, digests.map_err(|error| error.to_string())??))
+    let (unit_user, unit) = check_unit(application).await?;
+    let config = application.clone();
+    let read_files = move || {
+        digests::check_programs(&config)?;
+        digests::of(&config, unit.as_ref().map(digests::files_of_unit).unwrap_or_default())
+    };
+    let digests = foreign::run(format!("a file of application '{}'", application.name), read_files).await??;
+    Ok((find_user(application.user.clone().or(unit_user)).await?, digests))
 }
 
 async fn find_user(user: Option<String>) -> Result<Option<u32>, String> {
@@ -63,23 +62,17 @@ async fn find_user(user: Option<String>) -> Result<Option<u32>, String> {
     uid.trim().parse().map(Some).map_err(|_| format!("its user {user} does not exist"))
 }
 
-fn check_program(path: &Path) -> Result<(), String> {
-    let metadata = path.metadata().map_err(|error| format!("{}: {error}", path.display()))?;
-    let is_executable = metadata.is_file() && metadata.permissions().mode() & 0o111 != 0;
-    if is_executable { Ok(()) } else { Err(format!("{} is not executable", path.display())) }
-}
-
-/// Returns the unit's user, unless that may depend on the instance or is allocated at each start, and its files.
-async fn check_unit(application: &ApplicationConfig) -> Result<(Option<String>, Vec<PathBuf>), String> {
+/// Returns the unit's user, unless that may depend on the instance or is allocated at each start, and its properties.
+async fn check_unit(application: &ApplicationConfig) -> Result<(Option<String>, Option<Properties>), String> {
     // systemd shows only instances of a template, and any name will do.
-    let Some(unit) = application.unit_for(&application.name) else { return Ok((None, Vec::new())) };
+    let Some(unit) = application.unit_for(&application.name) else { return Ok((None, None)) };
     let properties = Properties::of(&unit, &format!("LoadState,User,DynamicUser,{}", digests::UNIT_PROPERTIES)).await?;
     if properties.get("LoadState") != "loaded" {
         return Err(format!("systemd cannot load unit {unit} ({})", properties.get("LoadState")));
     }
     let user = properties.get("User");
     let is_fixed = application.is_exclusive() && properties.get("DynamicUser") != "yes";
-    Ok(((is_fixed && !user.is_empty()).then(|| user.to_owned()), digests::files_of_unit(&properties)))
+    Ok(((is_fixed && !user.is_empty()).then(|| user.to_owned()), Some(properties)))
 }
 
 /// A problem's text is one line, so it cannot show the parser's excerpt of the file.

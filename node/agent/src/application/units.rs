@@ -1,5 +1,7 @@
 //! Finds the units of applications that run, or will run at boot, without Twinrail having started them.
 
+#![expect(clippy::disallowed_methods, reason = "the agent's directory of mount points")]
+
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;

@@ -45,6 +45,7 @@ pub fn read(message: wire::DirectorMessage, vm_user: VmUser, records: &Path) -> 
         timing,
         rail_key: _,
         sees_shutdown: _,
+        vnics_without_lan: _,
         authorities: _,
         certificate: _,
         clock: _,

@@ -42,6 +42,7 @@ struct KeyFiles {
 }
 
 impl Keys {
+    #[expect(clippy::disallowed_methods, reason = "the agent's state directory")]
     pub fn read(config: &ServerConfig) -> Result<Self, AgentError> {
         let (mode, folder) = (config.mode(), config.security_dir());
         mode.warn();

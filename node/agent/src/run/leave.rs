@@ -11,6 +11,7 @@ use crate::state::directory::{LINGERS, lock, machine_id};
 ///
 /// I/O on a mount waits without a limit. So a profile whose disk does not answer keeps its mounts and its record, for
 /// another call after the device daemon has stopped.
+#[expect(clippy::disallowed_methods, reason = "the agent's state directory")]
 pub async fn stop_applications(config: &ServerConfig) -> Result<Vec<String>, AgentError> {
     if !config.state_dir.exists() {
         return Ok(Vec::new());

@@ -1,5 +1,6 @@
 //! The agent from start to stop.
 
+mod assignments;
 mod diskless;
 mod grace;
 pub mod leave;
@@ -9,13 +10,12 @@ mod vhbas;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 
 use futures::future::{LocalBoxFuture, OptionFuture};
 use tokio::sync::{Notify, mpsc, watch};
 use tokio::task::JoinSet;
 use twinrail_common::clock;
-use twinrail_common::config::{DatapathSetting, ServerConfig, VmUser, rail_kinds, rails_config};
+use twinrail_common::config::{DatapathSetting, ServerConfig, rail_kinds, rails_config};
 use twinrail_common::link::{Identity, Links, PathTable};
 use twinrail_common::process::{systemd, version};
 use twinrail_common::rails::quality::RailMonitor;
@@ -25,7 +25,7 @@ use twinrail_common::telemetry::error_text;
 use twinrail_common::telemetry::problem_log::ProblemLog;
 use twinrail_datapath::edge::Devices;
 use twinrail_datapath::{Event, QosTable, ServerConfig as DatapathConfig, ServerDatapath};
-use twinrail_failover::agent::{Agent, Assignment, Effect, Refusal};
+use twinrail_failover::agent::{Agent, Effect, Refusal};
 use twinrail_failover::ahead;
 use twinrail_failover::grace::Consents;
 use twinrail_failover::quality::{self, TcpPort};
@@ -37,7 +37,6 @@ use super::application::Applications;
 use super::device_daemon::{DeviceDaemon, Launch};
 use super::error::AgentError;
 use super::vhba::{Assigned, Common};
-use crate::directors::assignment;
 use crate::directors::attach::{Attacher, LeaseRequest, stay_attached};
 use crate::directors::inspector::Inspector;
 use crate::directors::keys::Keys;
@@ -96,6 +95,8 @@ struct Runner {
     /// Why its memory is not on the disk.
     unwritten: Option<String>,
     up: BTreeSet<(Name, Rail)>,
+    /// See [`status::Facts::without_lan`].
+    without_lan: BTreeMap<String, Vec<u32>>,
     /// The paths that have been up since the start.
     met: BTreeSet<(Name, Rail)>,
     daemon: DeviceDaemon,
@@ -327,6 +328,7 @@ impl Runner {
             rails: Vec::new(),
             unwritten: None,
             up: BTreeSet::new(),
+            without_lan: BTreeMap::new(),
             met: BTreeSet::new(),
             daemon,
             director_ids: BTreeMap::new(),
@@ -336,69 +338,6 @@ impl Runner {
             arrivals: Arrivals::default(),
             own_rails: rails,
         })
-    }
-
-    fn hear(&mut self, message: DirectorMessage, vm_user: VmUser) {
-        let (has, new_key) = (assignment::held(&message), self.keys.hear(&message));
-        let has_quorum_lease = !message.lacks_quorum_lease;
-        self.applications.on_observations(&message);
-        let booting = self.applications.shared.system.clone().map(|system| (system, message.profiles.clone()));
-        let mut heard = match assignment::read(message, vm_user, &self.applications.shared.records) {
-            Ok(heard) => heard,
-            Err(error) => {
-                tracing::error!(%error, "cannot decode an assignment from a director");
-                return;
-            }
-        };
-        let (waiting, successors): (Vec<AdapterId>, _) = (self.agent.waiting().collect(), self.successors());
-        let effects = self.agent.on_assignment(&heard.assignment, clock::now());
-        self.attacher.bound_to.store(self.agent.memory().bound_to(), Ordering::Relaxed);
-        self.attacher.remembers.store(self.agent.memory().founded, Ordering::Relaxed);
-        let mut changed = new_key || !self.agent.waiting().eq(waiting) || successors != self.successors();
-        let refused =
-            |it: &Effect| matches!(it, Effect::Refuse(Refusal::OldRevision { .. } | Refusal::OtherCluster { .. }));
-        let Assignment { from, revision, .. } = &heard.assignment;
-        self.attacher.followed.hear(self.agent.memory(), from, *revision, clock::now());
-        self.consents.on_quorum_lease(from, has_quorum_lease, clock::now());
-        if !effects.iter().any(refused) {
-            if let Some((system, profiles)) = booting {
-                diskless::follow(&system, &profiles, &mut heard.vhbas, &mut heard.plans);
-            }
-            self.consents.on_assignment(&heard.assignment, |adapter| heard.vhbas.contains_key(&adapter));
-            changed |=
-                self.assigned_vhbas.is_none() || self.devices != heard.devices || self.directors != heard.directors;
-            if self.devices != heard.devices {
-                self.disabled.clear();
-            }
-            self.devices = heard.devices;
-            changed |= self.qos.as_ref() != Some(&heard.qos);
-            self.qos = Some(heard.qos);
-            self.attacher.has.lock().clone_from(&has);
-            self.assigned_vhbas = Some(heard.vhbas);
-            self.arrivals.assign(heard.prepared);
-            self.director_ids = heard.director_ids;
-            if let Some(timing) = heard.timing {
-                self.timing.follow(timing, &self.datapath);
-            }
-            if !heard.directors.is_empty() {
-                self.directors = heard.directors;
-            }
-            let rails = self.directors.values().chain([&self.own_rails]).flat_map(|it| [it.a, it.b]);
-            self.applications.assign(heard.plans, rails.collect());
-            if (&self.learnt.directors, &self.learnt.has) != (&self.directors, &has) {
-                (self.learnt.directors, self.learnt.has) = (self.directors.clone(), has);
-                self.memory_writer.persist(self.agent.memory(), &self.learnt);
-            }
-        }
-        tracing::debug!(%from, revision = revision.0, ?effects, "assignment received");
-        if changed {
-            self.publish();
-        }
-        self.follow_vhbas();
-        self.act(effects);
-        if self.arrivals.is_watching() {
-            self.say();
-        }
     }
 
     fn look_for_guests(&mut self) {
@@ -413,10 +352,6 @@ impl Runner {
             self.applications.follow(&self.status(config));
             self.say();
         }
-    }
-
-    fn successors(&self) -> Vec<Vec<Name>> {
-        self.devices.keys().map(|&it| self.agent.successors(it).to_vec()).collect()
     }
 
     fn look_at_datapaths(&mut self) {

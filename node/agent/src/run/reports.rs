@@ -100,6 +100,7 @@ impl Runner {
                     .parse()
                     .is_ok_and(|profile| self.consents.lacks_lease(director, &profile, twinrail_common::clock::now()))
             },
+            without_lan: &self.without_lan,
             report: self.device_report(),
         }))
     }

@@ -26,6 +26,8 @@ pub struct Facts<'a> {
     pub homes: BTreeMap<AdapterId, Name>,
     /// Whether a director has no lease for a profile.
     pub lacks_lease: &'a dyn Fn(&Name, &str) -> bool,
+    /// By director: the vNICs whose LAN it does not reach.
+    pub without_lan: &'a BTreeMap<String, Vec<u32>>,
     pub report: DeviceReport,
 }
 
@@ -127,6 +129,12 @@ impl Status {
     }
 }
 
+impl Adapter {
+    pub(crate) fn lacks_lan(&self) -> bool {
+        self.problem.as_ref().is_some_and(|problem| problem.reason == Reason::UplinkDown.as_str_name())
+    }
+}
+
 impl Facts<'_> {
     fn director(&self, name: &Name) -> Director {
         let [rail_a_up, rail_b_up] = Rail::ALL.map(|rail| self.up.contains(&(name.clone(), rail)));
@@ -186,6 +194,9 @@ impl Facts<'_> {
             Some(director) if (self.lacks_lease)(director, &held.profile) => {
                 let text = format!("director {director} has no quorum, and no quorum grace for this profile");
                 Some(problem(Reason::NoQuorum, &text))
+            }
+            Some(director) if self.without_lan.get(director.as_str()).is_some_and(|lost| lost.contains(&id.0)) => {
+                Some(problem(Reason::UplinkDown, &format!("its home, director {director}, does not reach the LAN")))
             }
             Some(_) => {
                 let vhba = vhbas.get(&id)?;

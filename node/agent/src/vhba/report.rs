@@ -78,7 +78,18 @@ fn lun(lun: u16, state: &DiskState, place: &Place, assigned: &Assigned) -> wire:
 }
 
 fn vhba_path(path: &Path, counts: Counts, names: &BTreeMap<DirectorId, Name>, bound_since: u64) -> wire::VhbaPath {
-    let Path { attached, refusal, problem: _, has_discovered: _, requested, rdma_failure, failing_luns, stall } = path;
+    let Path {
+        attached,
+        refusal,
+        problem: _,
+        has_discovered: _,
+        requested,
+        rdma_failure,
+        failing_luns,
+        stall,
+        failure,
+        skipped,
+    } = path;
     let Counts { held, commands, read_octets, written_octets, replayed, errors } = counts;
     let director = attached.and_then(|(home, _)| names.get(&home.director)).map_or_else(String::new, Name::to_string);
     wire::VhbaPath {
@@ -98,5 +109,7 @@ fn vhba_path(path: &Path, counts: Counts, names: &BTreeMap<DirectorId, Name>, bo
         failing_luns: failing_luns.iter().copied().map(u32::from).collect(),
         awaits_luns: false,
         stall: stall.clone().unwrap_or_default(),
+        failure: failure.clone().unwrap_or_default(),
+        skipped_luns: skipped.clone(),
     }
 }

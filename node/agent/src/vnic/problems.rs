@@ -16,6 +16,7 @@ use super::device::Device;
 const MAX_OWN_DEVICES: usize = 1024;
 
 /// The server's own devices whose names a vNIC could have. `has`: the adapters that are assigned to it.
+#[expect(clippy::disallowed_methods, reason = "/proc and /sys")]
 pub fn own_devices(has: &[HeldAdapter]) -> Vec<String> {
     let table = std::fs::read("/proc/thread-self/net/dev").unwrap_or_default();
     let table = String::from_utf8_lossy(&table);
@@ -26,6 +27,7 @@ pub fn own_devices(has: &[HeldAdapter]) -> Vec<String> {
 
 /// False after `ipv6.disable=1` on the kernel's command line. The setting `disable_ipv6` does not count, because the agent
 /// enables IPv6 on a vNIC that needs it.
+#[expect(clippy::disallowed_methods, reason = "/proc")]
 pub fn has_ipv6() -> bool {
     std::path::Path::new("/proc/sys/net/ipv6").exists()
 }

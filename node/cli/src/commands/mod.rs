@@ -26,6 +26,7 @@ mod power;
 mod problem;
 mod profile;
 mod profile_edit;
+mod profile_history;
 mod profile_logs;
 mod profile_move;
 mod profile_service;

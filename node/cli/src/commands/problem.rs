@@ -4,6 +4,7 @@ use std::io::IsTerminal;
 use std::time::{Duration, SystemTime};
 
 use clap::{Args, Subcommand};
+use prost_types::Timestamp;
 use tokio::time::{Instant, sleep};
 use tonic::Status;
 use twinrail_proto::domain::ResourceKind;
@@ -182,6 +183,7 @@ fn entry(problem: &v1::ClusterProblem, most_named: usize, now: SystemTime) -> St
     if !problem.profiles.is_empty() {
         lines.push(format!("profiles: {}", some_names(&problem.profiles, most_named)));
     }
+    lines.extend(occurrences(problem, most_named));
     if problem.clear_time.is_none() && !problem.next_step.is_empty() {
         lines.push(format!("next step: {}", problem.next_step));
     }
@@ -220,6 +222,17 @@ fn details(problem: &v1::ClusterProblem, now: SystemTime) -> String {
     lines.push(format!("began: {}", time(problem.start_time.as_ref())));
     lines.extend(problem.clear_time.as_ref().map(|cleared| format!("cleared: {}", time(Some(cleared)))));
     lines.join("\n  ")
+}
+
+/// The latest ones, oldest first. An open occurrence is in the headline.
+fn occurrences(problem: &v1::ClusterProblem, most: usize) -> Vec<String> {
+    let earlier = problem.earlier_occurrences.iter().map(|past| (past.start_time, past.clear_time));
+    let all: Vec<_> = earlier.chain([(problem.start_time, problem.clear_time)]).collect();
+    let describe = |(start, end): &(Option<Timestamp>, Option<Timestamp>)| {
+        let end = SystemTime::try_from((*end)?).ok()?;
+        Some(format!("from {} for {}", time(start.as_ref()), age(start.as_ref(), end)))
+    };
+    all[all.len().saturating_sub(most)..].iter().filter_map(describe).collect()
 }
 
 #[cfg(test)]

@@ -10,6 +10,7 @@ use twinrail_proto::grpc::v1;
 use super::application::{mount_part, profile_state, setting_facts, state_summary, step_part};
 use super::description::description_fact;
 use super::profile_edit::{NewProfile, ProfileChange};
+use super::profile_history::History;
 use super::profile_logs::Logs;
 use super::profile_move::{is_unfinished, step_table, summary};
 use super::profile_service::ServiceControl;
@@ -41,6 +42,10 @@ pub enum ProfileCommand {
     /// This needs the role server-admin or cluster-admin, and works without a quorum. JSON output has one response per
     /// line.
     Logs(Logs),
+    /// Show a profile's traffic and usage over time, with its moves, problems, changes and neighbours.
+    ///
+    /// The directors keep 30 days. This works without a quorum.
+    History(History),
     /// Run a command in a profile's own network, with the mounts as its service sees them.
     ///
     /// Run this as root on the profile's server. It needs no credentials, and its exit status is that of the command.
@@ -188,6 +193,7 @@ impl ProfileCommand {
             Self::Show { name } => {
                 session.print_one(&get(session, &full(ResourceKind::Profile, &name), session.stale_ok()).await?);
             }
+            Self::History(history) => history.run(session).await?,
             Self::Logs(logs) => logs.run(session).await?,
             Self::Exec { .. } => unreachable!("the binary runs the command itself"),
             Self::Create(new) => new.run(session).await?,

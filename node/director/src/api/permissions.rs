@@ -75,7 +75,7 @@ const TABLE: &[(&str, &str, Need)] = &[
     // The handler requires more for another user's token.
     ("twinrail.v1.TokenService", "CreateLoginToken", Need::Proved(&Role::ALL)),
     ("twinrail.v1.TokenService", "RedeemLoginToken", Need::Nothing),
-    ("twinrail.v1.TrafficService", "GetTraffic GetHistory", READ),
+    ("twinrail.v1.TrafficService", "GetTraffic GetHistory GetProfileHistory", READ),
     ("twinrail.v1.UserService", "ListUsers GetUser GetCaller", READ),
     ("twinrail.v1.UserService", "CreateUser UpdateUser RenameUser DeleteUser DeleteApiToken", CLUSTER),
     ("twinrail.v1.UserService", "IssueCertificate CreateApiToken", Need::Proved(&[ClusterAdmin])),

@@ -74,6 +74,8 @@ use crate::raft::peers::Peers;
 use crate::raft::{Network, RaftEndpoint, RaftSettings, membership, watch_leader};
 use crate::reports::directors::{DirectorReport, DirectorReports};
 use crate::reports::handle::Reports;
+use crate::reports::problems::Monitor;
+use crate::reports::timeline::Timeline;
 use crate::serving::home_service::HomeEndpoint;
 use crate::serving::publish::publish;
 use crate::serving::servers::agents::AgentEndpoint;
@@ -162,6 +164,8 @@ impl Director {
             ..DirectorReport::default()
         };
         let directors = Arc::new(DirectorReports::new(own.id, own_report));
+        let timeline = Timeline::new(&config.data_dir);
+        let monitor = Monitor { quorum_before_start: timeline.last_quorum().into(), ..Monitor::default() };
         let reports = Arc::new(Reports {
             own: own.name.clone(),
             security_mode: security.mode,
@@ -175,7 +179,8 @@ impl Director {
             remembering: Default::default(),
             coverage: Default::default(),
             rates: Default::default(),
-            monitor: Default::default(),
+            timeline,
+            monitor,
             shutdowns: Default::default(),
         });
         let consensus = Arc::new(Consensus {

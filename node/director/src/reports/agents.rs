@@ -43,6 +43,8 @@ pub struct AgentHub {
     shutdowns: Mutex<BTreeMap<Name, Moment>>,
     /// The dependencies that were running at the last check. Assignments use this, so that no change goes unsent.
     pub(crate) running_dependencies: Mutex<BTreeSet<Name>>,
+    /// Likewise: the LANs whose port on this director is down.
+    pub(crate) lost_lans: Mutex<BTreeSet<Name>>,
 }
 
 /// One agent's stream, and its last reports.
@@ -88,6 +90,16 @@ impl AgentHub {
                 agent.wake.notify_one();
             }
         }
+    }
+
+    pub fn set_lost_lans(&self, lans: BTreeSet<Name>) {
+        if std::mem::replace(&mut *self.lost_lans.lock(), lans.clone()) != lans {
+            self.notify(None);
+        }
+    }
+
+    pub fn servers(&self) -> Vec<Name> {
+        self.agents.lock().keys().cloned().collect()
     }
 
     /// Drops the message if the agent is not attached, or has not read the previous ones.

@@ -16,6 +16,7 @@ use super::problems::Monitor;
 use super::rates::Rates;
 use super::remembering::Remembering;
 use super::shutdowns::Shutdowns;
+use super::timeline::Timeline;
 use crate::machine::control::SharedControl;
 use crate::machine::members::Members;
 
@@ -36,6 +37,7 @@ pub struct Reports {
     pub remembering: Remembering,
     pub coverage: CoverageCache,
     pub rates: Rates,
+    pub timeline: Timeline,
     pub monitor: Monitor,
     pub shutdowns: Shutdowns,
 }

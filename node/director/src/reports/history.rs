@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 use twinrail_proto::domain::{AdapterId, UnixMillis};
 
 use super::history_table::{Batch, Point, Span, Subject, Table};
+use super::timeline;
 
 /// A batch can be fetched for a minute, which bridges failed calls and differences between clocks.
 const KEPT_BATCHES: usize = 6;
@@ -26,12 +27,15 @@ pub struct History {
 pub(crate) enum Query {
     Batches(Range<u32>),
     Points(Subject, Span),
+    Profile(timeline::Query),
 }
 
 #[derive(Default, Serialize, Deserialize)]
 pub(crate) struct Answer {
     pub(crate) batches: Vec<Batch>,
     pub(crate) points: Vec<Point>,
+    #[serde(default)]
+    pub(crate) profile: timeline::Answer,
 }
 
 impl History {
@@ -50,14 +54,7 @@ impl History {
         self.table.lock().adapter_rates(Span::Hour.index(now).saturating_sub(RECENT_STEPS))
     }
 
-    pub(crate) fn answer(&self, query: &Query) -> Answer {
-        let mut answer = Answer::default();
-        match query {
-            Query::Batches(steps) => {
-                answer.batches.extend(self.batches.lock().iter().filter(|batch| steps.contains(&batch.index)).cloned());
-            }
-            Query::Points(subject, span) => answer.points = self.table.lock().points(subject, *span),
-        }
-        answer
+    pub(crate) fn batches(&self, steps: &Range<u32>) -> Vec<Batch> {
+        self.batches.lock().iter().filter(|batch| steps.contains(&batch.index)).cloned().collect()
     }
 }

@@ -5,6 +5,7 @@
 //!   clones, remembering          machines that ask for another's name, or remember a cluster that this director lacks
 //!   problems                     the list of problems
 //!   rates, history, coverage     measurements, and the cover that spares give
+//!   timeline                     the history of profiles, on disk
 //!   servers, networks, profiles  the queries of `Reports`; `profiles` collects the input of the verdict
 //! ```
 
@@ -26,3 +27,4 @@ pub mod remembering;
 pub mod servers;
 pub mod shared_disks;
 pub mod shutdowns;
+pub mod timeline;

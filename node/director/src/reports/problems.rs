@@ -6,13 +6,13 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use twinrail_failover::Moment;
-use twinrail_proto::domain::{AdapterId, ClusterProblem, Name, ProblemKey, ResourceKind, Severity};
+use twinrail_proto::domain::{AdapterId, ClusterProblem, Name, ProblemKey, ResourceKind, Severity, UnixMillis};
 use twinrail_proto::grpc::convert::{reference, resource_name, timestamp};
 use twinrail_proto::grpc::v1;
 use twinrail_raft_store::state::State;
 
 use twinrail_status::list::Problems;
-use twinrail_status::observed::Verdict;
+use twinrail_status::observed::{Cause, Verdict};
 
 pub(crate) const STARTING: &str = "the director has just started, and has not checked everything yet";
 
@@ -35,6 +35,9 @@ pub struct Monitor {
     pub(crate) backup_error: Mutex<Option<String>>,
     /// Of the vNICs whose home is this director: see `Observed::restricted`.
     pub(crate) restricted: Mutex<BTreeMap<AdapterId, Verdict>>,
+    pub(crate) slow_disks: Mutex<BTreeMap<AdapterId, Cause>>,
+    /// When this director last had a quorum before its start. It is cleared once a leader has taken that into account.
+    pub(crate) quorum_before_start: Mutex<Option<UnixMillis>>,
 }
 
 #[derive(Default)]
@@ -83,7 +86,7 @@ impl Monitor {
 }
 
 fn write_problem(state: &State, problems: &Problems, problem: &ClusterProblem) -> v1::ClusterProblem {
-    let ClusterProblem { name, key, profiles, adapters, text, next_step, started, cleared, occurrences } =
+    let ClusterProblem { name, key, profiles, adapters, text, next_step, started, cleared, occurrences, earlier } =
         problem.clone();
     let ProblemKey { severity, subject, reason, part } = key;
     let worsened = problems.worsened.get(&name).copied();
@@ -102,10 +105,15 @@ fn write_problem(state: &State, problems: &Problems, problem: &ClusterProblem) -
         text,
         next_step,
         occurrences,
+        earlier_occurrences: earlier.into_iter().map(write_occurrence).collect(),
         worsen_time: worsened.map(timestamp),
         acknowledged_by: acknowledgement.map(|given| given.actor.clone()).unwrap_or_default(),
         acknowledge_time: acknowledgement.map(|given| timestamp(given.at)),
     }
+}
+
+fn write_occurrence((started, cleared): (UnixMillis, UnixMillis)) -> v1::cluster_problem::Occurrence {
+    v1::cluster_problem::Occurrence { start_time: Some(timestamp(started)), clear_time: Some(timestamp(cleared)) }
 }
 
 pub fn write_severity(severity: Severity) -> v1::Severity {

@@ -18,6 +18,7 @@ pub mod homes;
 pub mod publish;
 pub mod servers;
 pub mod table;
+pub mod timeline;
 pub mod timing;
 pub mod traffic;
 pub mod uplinks;

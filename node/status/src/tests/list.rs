@@ -95,6 +95,8 @@ fn a_new_leader_and_a_director_without_a_quorum_keep_the_list() {
     let mut successor = List::new(&problems, at(6));
     assert_eq!(successor.update(Findings::default(), false, at(600)), problems);
     assert_eq!(run(&mut successor, [601], &fault), problems);
+    let unstored = List::new(&problems, at(6)).take_unstored(cluster().stored_problems(), at(9));
+    assert_eq!(unstored, problems.open, "the next election may come within a minute");
 }
 
 #[test]
@@ -128,6 +130,7 @@ fn flapping_problems_cost_one_command_a_minute_and_one_entry_each() {
     let history = run(&mut restarted, [1200], &Findings::default()).cleared;
     assert_eq!(history.iter().map(|problem| problem.occurrences).collect::<Vec<_>>(), [50; 3]);
     assert_eq!(history[0].started, 588_000, "the start of the last occurrence");
+    assert_eq!((history[0].earlier.len(), history[0].earlier[1]), (49, (12_000, 16_000)));
 }
 
 #[test]

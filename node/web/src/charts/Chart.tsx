@@ -11,7 +11,8 @@ import { isolated, peak, type Values } from "./series";
 /** One step can be narrower than a pixel. */
 const MIN_BAND_PIXELS = 4;
 const minutes = new Intl.DateTimeFormat(undefined, { timeStyle: "short", hourCycle: "h23" });
-const seconds = new Intl.DateTimeFormat(undefined, { timeStyle: "medium", hourCycle: "h23" });
+const days = new Intl.DateTimeFormat(undefined, { month: "short", day: "numeric" });
+const seconds = new Intl.DateTimeFormat(undefined, { dateStyle: "short", timeStyle: "medium", hourCycle: "h23" });
 
 interface Props {
   title: string;
@@ -73,6 +74,12 @@ function colour(parent: HTMLElement, className: string, variable: string): strin
   return color;
 }
 
+/** Midnight has the date. */
+function tickLabel(tick: number): string {
+  const date = new Date(1000 * tick);
+  return (date.getHours() || date.getMinutes() ? minutes : days).format(date);
+}
+
 function options(element: HTMLElement, props: Props, onHover: (index?: number) => void): uPlot.Options {
   const markColour = colour(element, "", "--warn");
   const stallColour = colour(element, "", "--bad");
@@ -94,7 +101,7 @@ function options(element: HTMLElement, props: Props, onHover: (index?: number) =
     cursor: { y: false, drag: { x: false } },
     scales: { y: { range: (_plot, _min, max) => [0, Math.max(1.1 * max, props.floor)] } },
     axes: [
-      { ...axis, size: 22, space: 48, values: (_plot, ticks) => ticks.map((tick) => minutes.format(1000 * tick)) },
+      { ...axis, size: 22, space: 48, values: (_plot, ticks) => ticks.map(tickLabel) },
       {
         ...axis,
         size: 62,

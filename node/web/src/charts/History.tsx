@@ -10,6 +10,7 @@ import { get } from "../model/store";
 import { BackToDetails, Callout, Limited, PageHead, Ref, Section } from "../ui/parts";
 import { useLoad } from "../ui/useLoad";
 import { Chart } from "./Chart";
+import { ProfileHistory } from "./ProfileHistory";
 import { toSeries } from "./series";
 
 const HOUR = { label: "Hour", span: HistorySpan.HOUR, seconds: 3600, refreshMs: 10_000 };
@@ -18,11 +19,11 @@ const FLOOR_BITS_PER_SECOND = 1000;
 const FLOOR_LATENCY_MS = 1;
 
 export function History({ resource }: { resource: string }): JSX.Element {
-  return (
-    <Section title="History">
-      <Viewer resource={resource} />
-    </Section>
-  );
+  return <Section title="History">{viewerOf(resource)}</Section>;
+}
+
+function viewerOf(resource: string): JSX.Element {
+  return /^profiles\/[^/]+$/.test(resource) ? <ProfileHistory name={resource} /> : <Viewer resource={resource} />;
 }
 
 export function HistoryPage(): JSX.Element {
@@ -30,11 +31,11 @@ export function HistoryPage(): JSX.Element {
     <>
       <PageHead
         title={`History of ${short(selected.value)}`}
-        about="A dashed line marks a failover or move, and a red band a stalled disk."
+        about="A dashed line marks a failover, a move or a profile's problem, and a red band a stalled disk."
       >
         <BackToDetails />
       </PageHead>
-      <Viewer resource={selected.value} />
+      {viewerOf(selected.value)}
     </>
   );
 }

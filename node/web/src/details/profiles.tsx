@@ -105,6 +105,7 @@ export function ProfileDetails({ profile }: { profile: Profile }): JSX.Element {
           <Action kind={KINDS.vhbas} label="Add vHBA" change={() => addVhba(profile)} />
         </div>
       </Section>
+      <History resource={name} />
     </>
   );
 }

@@ -100,9 +100,20 @@ const CLEARED_COLUMNS: Columns<ClusterProblem> = {
   Duration: durationColumn((problem) => problem.clearTime),
 };
 
+/** The problem once for each occurrence, newest first. A table needs distinct names. */
+function occurrences(problem: ClusterProblem): ClusterProblem[] {
+  const earlier = problem.earlierOccurrences.map(({ startTime, clearTime }, at) => ({
+    ...problem,
+    name: `${problem.name}/${at}`,
+    startTime,
+    clearTime,
+  }));
+  return [problem, ...earlier.toReversed()];
+}
+
 function Cleared(): JSX.Element {
   const { value, error } = useLoad(() => call(ProblemService.method.listProblems, { withCleared: true }), []);
-  const cleared = value?.problems.filter((problem) => problem.clearTime);
+  const cleared = value?.problems.flatMap(occurrences).filter((problem) => problem.clearTime);
   return (
     <>
       <h2>Cleared</h2>

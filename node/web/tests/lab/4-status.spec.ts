@@ -79,6 +79,12 @@ test("a failed evacuation stays listed with its cause, and can be forced", async
   await ui.getByRole("figure", { name: "Disk latency" }).hover();
   await expect(ui.getByRole("figure", { name: "Disk latency" })).toContainText("no data");
   await inspect(ui, "history");
+
+  await open(ui, "fabric/profiles/shop");
+  await ui.getByRole("link", { name: "Full page" }).click();
+  await expect(ui.getByRole("figure", { name: "Free space" })).toContainText("MiB");
+  await expect(ui.getByRole("main")).toContainText("profile shop moved from s1 to s2");
+  await inspect(ui, "profile-history");
 });
 
 test("the cluster is stopped and started, and a reboot names its obstacle", async ({ ui }) => {

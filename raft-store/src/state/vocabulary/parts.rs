@@ -210,8 +210,8 @@ levels! {
 levels! {
     ClusterProblem {
         Self {
-            name: _, key, profiles: _, adapters: _, text: _, next_step: _, started: _, cleared: _, occurrences: _,
-        } => key.level()
+            name: _, key, profiles: _, adapters: _, text: _, next_step: _, started: _, cleared: _, occurrences: _, earlier,
+        } => key.level().max(Vocabulary::RELEASE_0_6.when(!earlier.is_empty()))
     }
     ProblemKey { Self { severity, subject: _, reason: _, part: _ } => severity.level() }
     Severity { Self::Critical | Self::Warning | Self::Info => OLDEST }

@@ -120,6 +120,7 @@ impl<T> Engine<T> {
             }
         }
         if let Some(outcome) = discovery.outcome() {
+            self.skipped = std::mem::take(&mut discovery.skipped);
             self.discovery = None;
             self.discovered_at = now;
             self.discovered(outcome, now);

@@ -76,6 +76,8 @@ pub(super) struct Engine<T> {
     serial: u64,
     due: Due,
     problem: String,
+    /// See [`Path::skipped`].
+    skipped: Vec<String>,
     attachment: Option<Attachment>,
     /// The target from which answers come. None: unknown.
     array: Option<u32>,
@@ -128,6 +130,7 @@ impl<T> Engine<T> {
             serial: 0,
             due: Due::Nothing,
             problem: String::new(),
+            skipped: Vec::new(),
             attachment: None,
             array: None,
             session: 0,
@@ -359,6 +362,8 @@ impl<T> Engine<T> {
             requested: self.requested,
             failing_luns: self.failures.luns(),
             stall: self.stall.clone(),
+            failure: self.failures.luns().first().and_then(|lun| self.stalls.bad_answer(*lun)),
+            skipped: self.skipped.clone(),
             ..Path::default()
         }
     }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use twinrail_datapath::Nanos;
 
-use crate::scsi::Response;
+use crate::scsi::{Response, SenseCode, SenseKey, Status};
 use crate::translate::{Verdict, judge};
 
 /// An array may turn commands away for a few seconds while it changes controllers.
@@ -18,13 +18,14 @@ const REPEATED_WITHIN: Nanos = 3_000_000_000;
 pub struct Stalls {
     /// By LUN, and by whether the commands write: a read does not show that writes work again.
     refusals: BTreeMap<(u16, bool), Refusals>,
+    /// Likewise: the last answer, if that was not a success.
+    bad_answers: BTreeMap<(u16, bool), String>,
 }
 
 #[derive(Debug)]
 struct Refusals {
     first: Nanos,
     last: Nanos,
-    answer: String,
 }
 
 impl Stalls {
@@ -32,11 +33,19 @@ impl Stalls {
     pub fn on_response(&mut self, lun: u16, is_write: bool, response: &Response, now: Nanos) {
         let former = self.refusals.remove(&(lun, is_write)).filter(|former| now - former.last < REPEATED_WITHIN);
         if matches!(judge(response, is_write), Verdict::Hold | Verdict::Again) {
-            let sense = response.sense.map_or_else(String::new, |sense| format!(", {sense}"));
-            let answer = format!("{}{sense}", response.status);
             let first = former.map_or(now, |former| former.first);
-            self.refusals.insert((lun, is_write), Refusals { first, last: now, answer });
+            self.refusals.insert((lun, is_write), Refusals { first, last: now });
         }
+        if response.is_good() {
+            self.bad_answers.remove(&(lun, is_write));
+        } else {
+            self.bad_answers.insert((lun, is_write), explain(response));
+        }
+    }
+
+    /// The array's answer to the last write or read of the LUN that did not succeed, with advice.
+    pub fn bad_answer(&self, lun: u16) -> Option<String> {
+        [true, false].into_iter().find_map(|is_write| self.bad_answers.get(&(lun, is_write))).cloned()
     }
 
     /// Describes a stalled LUN. `oldest`: the LUN of the oldest unanswered command, and when that was sent.
@@ -44,9 +53,9 @@ impl Stalls {
         let has_lasted = |refusals: &Refusals| {
             refusals.last - refusals.first >= REFUSED_FOR && now - refusals.last < REPEATED_WITHIN
         };
-        if let Some(((lun, is_write), refusals)) = self.refusals.iter().find(|(_, refusals)| has_lasted(refusals)) {
+        if let Some((key @ (lun, is_write), _)) = self.refusals.iter().find(|(_, refusals)| has_lasted(refusals)) {
             let commands = if *is_write { "writes to" } else { "reads of" };
-            return Some(format!("the array answers all {commands} LUN {lun} with {}", refusals.answer));
+            return Some(format!("the array answers all {commands} LUN {lun} with {}", self.bad_answers.get(key)?));
         }
         let (lun, _) = oldest.filter(|(_, sent)| now - sent >= UNANSWERED_FOR)?;
         Some(format!("the array does not answer a command for LUN {lun}"))
@@ -58,10 +67,29 @@ impl Stalls {
     }
 }
 
+/// The status, the sense, and what an operator can do about them.
+fn explain(response: &Response) -> String {
+    let sense = response.sense.map_or_else(String::new, |sense| format!(", {sense}"));
+    let advice = match (response.status, response.sense.map(|sense| (sense.key, sense.code))) {
+        (Status::Busy | Status::TaskSetFull, _) => "check the array's load, its queue limits and its controllers",
+        (Status::ReservationConflict, _) => "another host has reserved the LUN",
+        (_, Some((_, SenseCode::SPACE_ALLOCATION_FAILED))) => "free space in the array's pool",
+        (_, Some((_, SenseCode::PORT_ON_STANDBY | SenseCode::PORT_UNAVAILABLE | SenseCode::PORT_IN_TRANSITION))) => {
+            "give the SAN a port of the controller that has the LUN"
+        }
+        (_, Some((SenseKey::NotReady, _))) => "bring the LUN online on the array",
+        (_, Some((SenseKey::DataProtect, _))) => "make the LUN writable on the array",
+        (_, Some((SenseKey::MediumError, _))) => "check the array's drives; data may have to be restored",
+        (_, Some((SenseKey::AbortedCommand, _))) => "check the cables and switch ports on the way to the array",
+        _ => "read the array's log",
+    };
+    format!("{}{sense}; {advice}", response.status)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::scsi::Status;
+    use crate::scsi::Sense;
 
     const SECOND: Nanos = 1_000_000_000;
 
@@ -94,9 +122,25 @@ mod tests {
             ("busy busy busy busy busy busy written", false),
             ("busy busy busy busy busy busy - - -", false),
         ] {
-            let expected = is_stalled.then(|| format!("the array answers all writes to LUN 1 with {}", Status::Busy));
+            let answer = explain(&Response::with_status(Status::Busy));
+            let expected = is_stalled.then(|| format!("the array answers all writes to LUN 1 with {answer}"));
             assert_eq!(after(seconds), expected, "{seconds}");
         }
+    }
+
+    #[test]
+    fn a_bad_answer_has_its_own_advice_until_a_command_of_its_kind_succeeds() {
+        let mut stalls = Stalls::default();
+        stalls.on_response(
+            1,
+            true,
+            &Response::check_condition(Sense::new(SenseKey::DataProtect, SenseCode::SPACE_ALLOCATION_FAILED)),
+            1,
+        );
+        stalls.on_response(1, false, &Response::good(), 2);
+        assert!(stalls.bad_answer(1).is_some_and(|answer| answer.contains("27/07") && answer.contains("free space")));
+        stalls.on_response(1, true, &Response::good(), 3);
+        assert_eq!(stalls.bad_answer(1), None);
     }
 
     #[test]

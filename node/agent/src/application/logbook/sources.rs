@@ -1,6 +1,8 @@
 //! Reads the new lines of a script's output and of a unit's journal. Each read returns a little more than a ring holds at
 //! most, so that the ring notices the loss.
 
+#![expect(clippy::disallowed_methods, reason = "the agent's records")]
+
 use std::fs::File;
 use std::io;
 use std::os::unix::fs::FileExt;

@@ -1,5 +1,7 @@
 //! The calls to a watchdog's driver.
 
+#![expect(clippy::disallowed_methods, reason = "/dev and /sys")]
+
 use std::io;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};

@@ -5,7 +5,7 @@ use std::time::Duration;
 use futures::stream::{self, BoxStream};
 use tokio::time::{Instant, sleep};
 use tonic::{Request, Response, Status};
-use twinrail_proto::domain::{Name, Profile, ResourceKind};
+use twinrail_proto::domain::{ClusterProblem, Name, Profile, ResourceKind};
 use twinrail_proto::grpc::convert::{Path, parse_optional_reference, resource_name};
 use twinrail_proto::grpc::v1;
 use twinrail_raft_store::state::Operation;
@@ -56,6 +56,8 @@ impl v1::problem_service_server::ProblemService for Api {
         if problem.cleared.is_some() && !withdraw && head.answered(&self.cluster.local_state()).is_none() {
             return Err(status::of_call(CallError::InvalidTarget(format!("problem '{id}' has already cleared"))));
         }
+        // The acknowledgement must also work before an upgrade is finalised.
+        let problem = ClusterProblem { earlier: Vec::new(), ..problem };
         let operation = Operation::AcknowledgeProblem { problem: Box::new(problem), withdraw };
         let outcome = head.outcome(self.change(&head, Intent::Apply(operation)).await?);
         // The list is read without a quorum, but should show the client its own change.

@@ -1,7 +1,11 @@
 //! Current and past rates.
 
+use std::time::SystemTime;
+
+use prost_types::Timestamp;
 use tonic::{Request, Response, Status};
-use twinrail_proto::domain::{AdapterKind, Name, ResourceKind};
+use twinrail_common::clock::unix_millis;
+use twinrail_proto::domain::{AdapterKind, Name, ResourceKind, UnixMillis};
 use twinrail_proto::grpc::convert::{Path, parse_adapter, parse_reference};
 use twinrail_proto::grpc::v1;
 use twinrail_raft_store::state::State;
@@ -10,6 +14,7 @@ use crate::api::Api;
 use crate::api::call::{Head, Reply};
 use crate::api::resource::checked;
 use crate::api::status::not_found;
+use crate::serving::timeline::query::profile_history;
 use crate::serving::traffic::gather::cluster_traffic;
 use crate::serving::traffic::history::{Subject as HistorySubject, cluster_history};
 
@@ -17,6 +22,8 @@ use crate::serving::traffic::history::{Subject as HistorySubject, cluster_histor
 const DEFAULT_LIMIT: u32 = 10;
 /// As for the pages of lists.
 const MAX_LIMIT: u32 = 1000;
+const HOUR: UnixMillis = 3_600_000;
+const LONGEST_PERIOD: UnixMillis = 31 * 24 * HOUR;
 
 #[tonic::async_trait]
 impl v1::traffic_service_server::TrafficService for Api {
@@ -33,6 +40,32 @@ impl v1::traffic_service_server::TrafficService for Api {
         let subject = find_subject(&*self.read(&head, true).await?, &resource, &director)?;
         Ok(Response::new(cluster_history(&self.cluster, subject, span.into()).await?))
     }
+
+    async fn get_profile_history(&self, request: Request<v1::GetProfileHistoryRequest>) -> Reply<v1::ProfileHistory> {
+        let (head, v1::GetProfileHistoryRequest { name: resource, start_time, end_time }) = Head::split(request);
+        let name =
+            checked(|problems| parse_reference(ResourceKind::Profile, &resource, &Path::Root("name"), problems))?;
+        let until = read_time("end_time", end_time)?.unwrap_or_else(unix_millis);
+        let since = read_time("start_time", start_time)?.unwrap_or(until.saturating_sub(HOUR));
+        if since >= until {
+            return invalid("start_time", "must be before the end, which defaults to the director's time");
+        }
+        let exists = self.read(&head, true).await?.profiles().contains_key(&name);
+        let since = since.max(until.saturating_sub(LONGEST_PERIOD));
+        let history = profile_history(self.cluster.core(), name.clone(), since, until).await;
+        // A mistyped name must not look like a quiet night.
+        if !exists && history.points.is_empty() {
+            return Err(not_found("profile", name.as_str(), &resource));
+        }
+        Ok(Response::new(history))
+    }
+}
+
+fn read_time(field: &'static str, time: Option<Timestamp>) -> Result<Option<UnixMillis>, Status> {
+    let Some(time) = time else { return Ok(None) };
+    let age = SystemTime::try_from(time).ok().and_then(|time| time.duration_since(SystemTime::UNIX_EPOCH).ok());
+    age.and_then(|age| age.as_millis().try_into().ok())
+        .map_or_else(|| invalid(field, "must be a time after 1970"), |ms| Ok(Some(ms)))
 }
 
 fn find_subject(state: &State, resource: &str, director: &str) -> Result<HistorySubject, Status> {

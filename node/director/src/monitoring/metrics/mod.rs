@@ -3,6 +3,7 @@
 mod cluster;
 pub mod port;
 mod quality;
+mod usage;
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -57,6 +58,7 @@ impl Collector for DirectorMetrics {
         cluster::problems(&self.core, &mut families)?;
         cluster::resources(&self.core, &mut families)?;
         self.failovers.lock().encode(&self.core.state.read(), &mut families)?;
+        usage::applications(&self.core, &mut families)?;
         spares(&self.core, &mut families)?;
         security(&self.core, &mut families)?;
         datapath(&self.core, &mut families)?;

@@ -39,6 +39,7 @@ pub fn observe(cluster: &Cluster, answers: BTreeMap<Name, Answer>) -> Observed {
         impairments: core.control.read(|control| control.impairments().clone()),
         unexplained_losses: core.control.read(|control| control.unexplained_losses().to_vec()),
         lossy_portals: lossy_portals(core, &status),
+        slow_disks: core.reports.monitor.slow_disks.lock().clone(),
         ..Observed::default()
     };
     for director in &status.directors {

@@ -1,6 +1,6 @@
 //! The loop that keeps the list of problems.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -9,10 +9,11 @@ use tokio::time::timeout;
 use twinrail_common::clock;
 use twinrail_control::Now;
 use twinrail_proto::domain::{ClusterProblem, Name, Severity, UnixMillis};
+use twinrail_raft_store::state::compatibility::Vocabulary;
 use twinrail_raft_store::state::{Operation, State, TaskChange};
 
 use super::observe::observe;
-use super::reports::{Question, ask, collect};
+use super::reports::{Answer, Question, ask, collect};
 use crate::cluster::calls::cluster::Cluster;
 use crate::cluster::core::{Core, SharedCore};
 use crate::reports::problems::{Current, ProfileStates, STARTING, Snapshot};
@@ -70,13 +71,19 @@ impl ProblemRecorder {
         let servers = core.state.read().servers().keys().cloned().collect();
         let answers = collect(cluster, servers, was_leading.then_some(before.version)).await;
         let versions: Vec<(Name, u64)> = answers.iter().map(|(name, answer)| (name.clone(), answer.version)).collect();
+        let outage = unobserved_outage(&answers, core.members.all().len());
         let mut observed = observe(cluster, answers);
         let now = now(core);
         observed.failing_disks = self.disks.update(&observed, now.moment);
         let has_quorum = observed.no_quorum.is_none();
         let leads = has_quorum && core.consensus.leads();
         if leads && !was_leading {
-            self.list.merge(core.state.read().stored_problems().values(), now);
+            let state = core.state.read();
+            self.list.merge(state.stored_problems().values(), now);
+            if let Some(started) = outage.filter(|started| *started < now.wall && state.cluster_stop().is_none()) {
+                self.list.add_past_outage(&state, started, now);
+            }
+            core.reports.monitor.quorum_before_start.lock().take();
         }
         let findings = detect(&core.state.read(), &observed);
         let problems = self.list.update(findings, has_quorum, now);
@@ -120,11 +127,20 @@ impl ProblemRecorder {
     /// The history is not worth delaying the list for. A batch that is lost is offered again.
     async fn store(&mut self, core: &Core) {
         let now = now(core);
-        let batch = self.list.take_unstored(core.state.read().stored_problems(), now);
+        let mut batch = self.list.take_unstored(core.state.read().stored_problems(), now);
+        if core.state.read().level() < Vocabulary::RELEASE_0_6 {
+            batch.iter_mut().for_each(|problem| problem.earlier.clear());
+        }
         if !batch.is_empty() {
             _ = timeout(INTERVAL, core.consensus.propose_when_all_can_read(Operation::RecordProblems(batch))).await;
         }
     }
+}
+
+/// When the last quorum ended, if a majority of the directors has answered and each has waited for one since its start.
+fn unobserved_outage(answers: &BTreeMap<Name, Answer>, directors: usize) -> Option<UnixMillis> {
+    let times: Option<Vec<UnixMillis>> = answers.values().map(|answer| answer.quorum_before_start).collect();
+    times.filter(|times| 2 * times.len() > directors)?.into_iter().max()
 }
 
 /// Ends the acknowledgements of problems that have spread, and the failures of tasks that have reached their goals. A

@@ -6,7 +6,7 @@ use std::time::Duration;
 use futures::future::join_all;
 use serde::{Deserialize, Serialize};
 use twinrail_datapath::{Machine, RefusedClaim, monotonic_ns};
-use twinrail_proto::domain::{AdapterId, ClusterProblem, Name, PathGrades, Profile, Rail};
+use twinrail_proto::domain::{AdapterId, ClusterProblem, Name, PathGrades, Profile, Rail, UnixMillis};
 use twinrail_proto::grpc::convert::read_path_grades;
 use twinrail_proto::grpc::internal::v1::monitor_service_client::MonitorServiceClient;
 use twinrail_proto::grpc::v1::Reason;
@@ -54,6 +54,8 @@ pub struct Answer {
     pub version: u64,
     /// The loss of the quorum in the director's own list, if the leader has just sent its list.
     pub no_quorum: Option<ClusterProblem>,
+    /// See `Monitor::quorum_before_start`.
+    pub quorum_before_start: Option<UnixMillis>,
     /// The director's machine is shutting down.
     pub is_leaving: bool,
 }
@@ -109,6 +111,7 @@ pub fn answer(cluster: &Cluster, servers: &BTreeSet<Name>) -> Answer {
         problems: settings.chain(webhook).chain(backup).chain(san_warnings(core)).collect(),
         version: core.reports.monitor.snapshot().version,
         no_quorum: None,
+        quorum_before_start: *core.reports.monitor.quorum_before_start.lock(),
         is_leaving: core.reports.shutdowns.is_leaving(),
     }
 }

@@ -30,7 +30,10 @@ impl MonitorService for MonitorEndpoint {
             let mut current = self.core.reports.monitor.current.lock();
             let snapshot = snapshot.map_or_else(|| current.snapshot.clone(), Arc::new);
             if version == Some(snapshot.version) && snapshot.computed_by == leader {
-                no_quorum = current.snapshot.problems.no_quorum().filter(|_| current.received.is_none()).cloned();
+                // Such a loss is only the end of the outage that the leader has recorded from `quorum_before_start`.
+                let has_waited_since_start = self.core.reports.monitor.quorum_before_start.lock().take().is_some();
+                let is_news = current.received.is_none() && !has_waited_since_start;
+                no_quorum = current.snapshot.problems.no_quorum().filter(|_| is_news).cloned();
                 // A leader that has just started learns of the outage from this answer, and sends its list again.
                 let is_uninformed = snapshot.incomplete == STARTING && snapshot.problems.no_quorum().is_none();
                 if no_quorum.is_none() || !is_uninformed {
@@ -43,7 +46,7 @@ impl MonitorService for MonitorEndpoint {
     }
 
     async fn read_history(&self, request: Request<Payload>) -> Result<Response<Payload>, Status> {
-        history::read_own(&self.core, request.get_ref()).map(Response::new)
+        history::read_own(&self.core, request.get_ref()).await.map(Response::new)
     }
 
     async fn list_ports(

@@ -281,6 +281,7 @@ async fn push(
                 && last.rail_mbps == message.rail_mbps
                 && last.lacks_quorum_lease == message.lacks_quorum_lease
                 && last.sees_shutdown == message.sees_shutdown
+                && last.vnics_without_lan == message.vnics_without_lan
                 && has_same_keys(last, &message)
         });
         if !same && sender.send(Ok(message.clone())).await.is_err() {

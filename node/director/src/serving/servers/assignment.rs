@@ -35,8 +35,15 @@ pub fn assignment(core: &Core, server: &Name) -> DirectorMessage {
         rail_mbps: state.configured_speed(&Link::ServerRail(server.clone())),
         lacks_quorum_lease: !core.control.read(|control| control.has_told_lease()),
         sees_shutdown: core.reports.shutdowns.is_any_seen(),
+        vnics_without_lan: vnics_without_lan(core, &state, server),
         ..DirectorMessage::default()
     }
+}
+
+fn vnics_without_lan(core: &Core, state: &State, server: &Name) -> Vec<u32> {
+    let lost = core.reports.agents.lost_lans.lock();
+    let vnics = state.profiles_on(server).flat_map(|profile| profile.vnics.values());
+    vnics.filter(|vnic| lost.contains(&vnic.settings.lan)).map(|vnic| vnic.id.0).collect()
 }
 
 fn qos(state: &State, server: &Name) -> wire::AssignedQos {

@@ -17,6 +17,9 @@ pub(crate) async fn watch_ports(uplinks: Arc<Uplinks>) {
         every.tick().await;
         let seen: Seen =
             own_ports(&uplinks).into_iter().map(|(lan, port)| (lan, uplinks.frames.port_state(&port))).collect();
+        let lost =
+            seen.iter().filter(|(_, state)| !matches!(state, Some(UplinkState::Up | UplinkState::Settling) | None));
+        uplinks.reports.agents.set_lost_lans(lost.map(|(lan, _)| lan.clone()).collect());
         uplinks.control.send(Event::Ports(ResourceKind::Lan, seen)).await;
     }
 }

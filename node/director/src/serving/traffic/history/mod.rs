@@ -15,9 +15,10 @@ use std::ops::Range;
 use std::time::Duration;
 
 use futures::future::join_all;
+use tokio::task::spawn_blocking;
 use tonic::Status;
 use twinrail_common::clock::unix_millis;
-use twinrail_proto::domain::{Name, ResourceKind};
+use twinrail_proto::domain::{AdapterId, Name, ResourceKind};
 use twinrail_proto::grpc::convert::{duration, resource_name};
 use twinrail_proto::grpc::internal::v1::Payload;
 use twinrail_proto::grpc::internal::v1::monitor_service_client::MonitorServiceClient;
@@ -28,7 +29,9 @@ use crate::cluster::calls::cluster::Cluster;
 use crate::cluster::core::{Core, SharedCore};
 use crate::raft::{MAX_MESSAGE, decode, encode};
 use crate::reports::history::{Answer, Query};
-use crate::reports::history_table::{Span, fullest};
+use crate::reports::history_table::{Batch, Span, Totals, fullest};
+use crate::reports::timeline::archive::TIERS;
+use crate::serving::timeline::recorder::Recorder as ProfileRecorder;
 
 pub use self::recorder::{Reading, Recorder};
 pub use crate::reports::history_table::Subject;
@@ -37,16 +40,38 @@ pub use crate::reports::history_table::Subject;
 const FETCH_DELAY: Duration = Duration::from_millis(500);
 /// A director answers from memory.
 const TIMEOUT: Duration = Duration::from_secs(2);
+const TIMEOUT_FROM_DISK: Duration = Duration::from_secs(5);
 
 /// Answers another director.
-pub fn read_own(core: &Core, request: &Payload) -> Result<Payload, Status> {
+pub async fn read_own(core: &Core, request: &Payload) -> Result<Payload, Status> {
     let query = decode("a history query", request)?;
-    Ok(encode("history", &core.reports.rates.history.answer(&query))?)
+    Ok(encode("history", &answer(core, &query).await.map_err(Status::unavailable)?)?)
 }
 
-/// Adds each batch of each director to this director's table, once.
+async fn answer(core: &Core, query: &Query) -> Result<Answer, String> {
+    let history = &core.reports.rates.history;
+    match query {
+        Query::Batches(steps) => Ok(Answer { batches: history.batches(steps), ..Answer::default() }),
+        Query::Points(subject, span) => {
+            Ok(Answer { points: history.table.lock().points(subject, *span), ..Answer::default() })
+        }
+        Query::Profile(query) if query.tier >= TIERS.len() => Err("it has no such resolution".to_owned()),
+        Query::Profile(query) => {
+            let (reports, query) = (core.reports.clone(), query.clone());
+            let read = async {
+                let turn = reports.timeline.readers.clone().acquire_owned().await;
+                spawn_blocking(move || (reports.timeline.answer(query), drop(turn)).0).await.ok()
+            };
+            let profile = tokio::time::timeout(TIMEOUT_FROM_DISK, read).await.ok().flatten();
+            Ok(Answer { profile: profile.ok_or("its disk does not answer")?, ..Answer::default() })
+        }
+    }
+}
+
+/// Adds each batch of each director to this director's table, and to the profiles' history, once.
 pub(crate) async fn collect(core: SharedCore) {
     let mut next_steps = BTreeMap::new();
+    let mut profiles = ProfileRecorder::new(&core);
     loop {
         tokio::time::sleep(until_next(Span::Hour.step()) + FETCH_DELAY).await;
         let now = unix_millis();
@@ -57,18 +82,37 @@ pub(crate) async fn collect(core: SharedCore) {
             let next = next_steps.get(&director.id).map_or(0, |next| current.min(*next));
             (director.id, fetch(&core, &director.name, next..current).await)
         });
-        next_steps = join_all(fetches).await.into_iter().collect();
+        let fetched = join_all(fetches).await;
+        // The first round also fetches steps for which this director has measured no profile.
+        let first_measured = if next_steps.is_empty() { current - 1 } else { 0 };
+        let mut traffic = BTreeMap::new();
+        next_steps.clear();
+        for (director, (next, batches)) in fetched {
+            next_steps.insert(director, next);
+            for batch in batches {
+                if batch.index >= first_measured {
+                    add_adapters(&batch, &mut traffic);
+                }
+                core.reports.rates.history.table.lock().add(batch);
+            }
+        }
+        profiles.record(&core, current - 1, &traffic).await;
     }
 }
 
-/// Returns the first step that remains to be fetched.
-async fn fetch(core: &Core, director: &Name, steps: Range<u32>) -> u32 {
-    let mut next = steps.start;
-    for batch in ask(core, director, &Query::Batches(steps)).await.unwrap_or_default().batches {
-        next = batch.index + 1;
-        core.reports.rates.history.table.lock().add(batch);
+/// Also returns the first step that remains to be fetched.
+async fn fetch(core: &Core, director: &Name, steps: Range<u32>) -> (u32, Vec<Batch>) {
+    let first = steps.start;
+    let batches = ask(core, director, &Query::Batches(steps)).await.unwrap_or_default().batches;
+    (batches.last().map_or(first, |batch| batch.index + 1), batches)
+}
+
+fn add_adapters(batch: &Batch, sums: &mut BTreeMap<AdapterId, Totals>) {
+    for (subject, totals) in &batch.totals {
+        if let Subject::Adapter(adapter) = subject {
+            *sums.entry(*adapter).or_default() += *totals;
+        }
     }
-    next
 }
 
 pub(crate) async fn cluster_history(cluster: &Cluster, subject: Subject, span: Span) -> Result<v1::History, Status> {
@@ -98,14 +142,15 @@ pub(crate) async fn cluster_history(cluster: &Cluster, subject: Subject, span: S
     })
 }
 
-async fn ask(core: &Core, director: &Name, query: &Query) -> Result<Answer, String> {
+pub(crate) async fn ask(core: &Core, director: &Name, query: &Query) -> Result<Answer, String> {
     if *director == core.own {
-        return Ok(core.reports.rates.history.answer(query));
+        return answer(core, query).await;
     }
     let call = |channel| async move {
         let mut client = MonitorServiceClient::new(channel).max_decoding_message_size(MAX_MESSAGE);
         let answer = client.read_history(core.identity.request(encode("a history query", query)?)).await?;
         Ok(decode("history", answer.get_ref())?)
     };
-    core.links.call(director, TIMEOUT, call).await.map_err(|error| error.to_string())
+    let timeout = if matches!(query, Query::Profile(_)) { TIMEOUT_FROM_DISK } else { TIMEOUT };
+    core.links.call(director, timeout, call).await.map_err(|error| error.to_string())
 }
