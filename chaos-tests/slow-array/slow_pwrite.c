@@ -10,11 +10,14 @@
 #define _GNU_SOURCE
 #include <dlfcn.h>
 #include <fcntl.h>
+#include <netinet/in.h>
 #include <pthread.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/mman.h>
+#include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
 #include <sys/types.h>
@@ -29,6 +32,7 @@ struct control {
     _Atomic uint32_t latency_us;
     _Atomic uint32_t holds[OPERATIONS];
     _Atomic uint32_t held[OPERATIONS];
+    _Atomic uint32_t busy_portal;
 };
 
 static struct control *control;
@@ -136,9 +140,25 @@ ssize_t pwrite(int fd, const void *data, size_t count, off_t offset)
     return pwrite64(fd, data, count, offset);
 }
 
+/* tgt sends the header of each PDU with a call of its own. RFC 7143, 11.4. */
+enum { HEADER = 48, SCSI_RESPONSE = 0x21, STATUS_AT = 3, GOOD = 0x00, BUSY = 0x08 };
+
+static int must_be_busy(int fd, const unsigned char *data, size_t count)
+{
+    struct sockaddr_in own;
+    socklen_t length = sizeof own;
+    return control && control->busy_portal && count == HEADER && data[0] == SCSI_RESPONSE && data[STATUS_AT] == GOOD &&
+           getsockname(fd, (struct sockaddr *)&own, &length) == 0 && own.sin_addr.s_addr == control->busy_portal;
+}
+
 /* istgt seeks and then writes. Whole blocks to a file that is not the log are for the medium. */
 ssize_t write(int fd, const void *data, size_t count)
 {
+    unsigned char header[HEADER];
+    if (must_be_busy(fd, data, count)) {
+        data = memcpy(header, data, HEADER);
+        header[STATUS_AT] = BUSY;
+    }
     struct stat file;
     if (fd > STDERR_FILENO && count % 512 == 0 && fstat(fd, &file) == 0 && S_ISREG(file.st_mode))
         wait_or_not();

@@ -43,7 +43,8 @@ impl Watchdog {
 fn abort(test: &str, limit: Duration) -> ! {
     let processes = shell::run(Command::new("sh").args(["-c", LIST_PROCESSES, &std::process::id().to_string()]));
     let processes = processes.unwrap_or_else(|error| format!("{error:#}"));
-    let report = format!("\nfailures:\n---- {test} stdout ----\nHang: no end after {limit:?}\n{processes}\nfailures:\n");
+    let report =
+        format!("\nfailures:\n---- {test} stdout ----\nHang: no end after {limit:?}\n{processes}\nfailures:\n");
     _ = std::io::stderr().write_all(report.as_bytes());
     std::thread::spawn(janitor::tear_down_all);
     std::thread::sleep(TEARS_DOWN_WITHIN);

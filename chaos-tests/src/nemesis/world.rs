@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use tokio::sync::RwLock;
-use twinrail_lab::array::Array;
+use twinrail_lab::array::{Array, ArrayControl};
 use twinrail_lab::interrupt;
 use twinrail_lab::scenario::eventually;
 use twinrail_lab::sick::SickMachine;
@@ -30,6 +30,8 @@ pub struct World {
     pub lab: Lab,
     /// Runs as long as the lab.
     pub array: Array,
+    /// Set while a fault holds the array's commands.
+    pub array_control: Option<ArrayControl>,
     pub sick: BTreeMap<String, SickMachine>,
     /// An older build of the program, for the fault that needs one.
     pub old_program: Option<PathBuf>,
@@ -49,6 +51,7 @@ impl World {
         Self {
             lab,
             array,
+            array_control: None,
             sick,
             old_program: None,
             has_grace: false,

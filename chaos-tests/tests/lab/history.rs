@@ -1,8 +1,9 @@
 //! The history accounts for a disk's traffic, and outlasts the director that measured it.
 
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use anyhow::{Result, ensure};
+use serde_json::Value;
 use tonic::{Code, Status};
 use twinrail_lab::peer::{nbd, qemu_io};
 use twinrail_lab::scenario::wait_until;
@@ -25,6 +26,7 @@ fn the_history_outlasts_the_home_and_marks_the_failover() -> Result<()> {
         let lab = &mut storage.lab;
         std::thread::sleep(FIRST_READING);
         qemu_io(lab.namespace("s1")?, &nbd(&lab.export(&cli, 1)?), &["write 0 8M", "flush"])?;
+        let minute = (SystemTime::now() + FIRST_READING).duration_since(SystemTime::UNIX_EPOCH)?.as_secs() / 60;
         let home = cli.vhba(VHBA)?.home().to_owned();
         let survivor = lab.layout.another_director(&home)?;
         let hour =
@@ -64,8 +66,25 @@ fn the_history_outlasts_the_home_and_marks_the_failover() -> Result<()> {
             let status: Status = hour(lab, resource, director).unwrap_err().downcast()?;
             ensure!(status.code() == code, "{resource} {director}: {status}");
         }
-        Ok(())
+        a_profiles_history_outlasts_all_directors(lab, &survivor, &home, minute)
     })
+}
+
+fn a_profiles_history_outlasts_all_directors(lab: &mut Lab, survivor: &str, lost: &str, minute: u64) -> Result<()> {
+    let file = lab.run_dir().join(format!("{survivor}/history/1m/{minute}"));
+    wait_until(TIMEOUT, "the file of the minute with the write", || Ok(file.exists()))?;
+    for director in lab.layout.director_names().into_iter().filter(|director| director != lost) {
+        lab.power_cut(&director)?;
+    }
+    lab.layout.director_names().iter().try_for_each(|director| lab.power_on(director))?;
+    let cli = lab.wait_for_directors()?;
+    cli.wait_until("problem list --all", TIMEOUT, |list| list.to_string().contains("were stopped or lost power"))?;
+    let history = lab.cli(lost)?.json("profile history db-1 --since 2d")?;
+    let is_busy = |point: &Value| point["writtenBytesPerSecond"].as_str().is_some_and(|rate| rate != "0");
+    ensure!(history["points"].as_array().is_some_and(|points| points.iter().any(is_busy)), "{history}");
+    let text = cli.run("profile history db-1")?;
+    ensure!(["failover f-", "NO_QUORUM", "LATENCY"].iter().all(|words| text.contains(words)), "{text}");
+    Ok(())
 }
 
 #[test]

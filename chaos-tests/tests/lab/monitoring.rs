@@ -13,11 +13,13 @@ use anyhow::{Context, Result, ensure};
 use serde_json::Value;
 use twinrail_chaos_tests::nemesis::clients::spoof::Spoofer;
 use twinrail_lab::scenario::{DEVICES, eventually, network_lines, wait_until};
+use twinrail_lab::web::{POOL_LINE, Site};
 use twinrail_lab::{Layout, shell};
 use twinrail_proto::domain::MacAddress;
 use twinrail_proto::grpc::v1::Reason;
 
 use crate::harness::with_disk;
+use crate::recovery::set_up_agent;
 
 const TOLD_WITHIN: Duration = Duration::from_secs(15);
 const INTRODUCTION: &str = "# Metrics\n\n\
@@ -59,9 +61,13 @@ fn every_metric_that_they_name_is_exported_and_the_reference_is_current() -> Res
     let named: BTreeSet<String> =
         [metrics(&read("alerts.yml")?), metrics(&read("dashboard.json")?)].concat().into_iter().collect();
     ensure!(named.len() > 10, "these are not all: {named:?}");
-    with_disk(Layout::with_servers(1), |storage| {
+    with_disk(Layout { applications: true, control_groups: true, ..Layout::with_servers(1) }, |storage| {
+        set_up_agent(&mut storage.lab, "s1", "check = { port = 80 }", |_| {})?;
         let (lab, cli) = (&storage.lab, storage.cli()?);
         cli.run_all(network_lines())?;
+        cli.run(POOL_LINE)?;
+        Site::create(&cli, &mut storage.array, "shop")?.format()?;
+        cli.run("profile deploy shop --server s1")?;
         cli.run("profile create web-1 --template web")?;
         cli.run("profile deploy web-1 --server s1")?;
         cli.run("vhba update db-1/hba0 --luns 1,7 --yes")?;
@@ -91,8 +97,8 @@ fn every_metric_that_they_name_is_exported_and_the_reference_is_current() -> Res
 
 /// A scrape omits metrics that have no series, so the source code determines how many metrics to wait for.
 fn check_reference(scrape: impl Fn() -> Result<String>) -> Result<()> {
-    let files =
-        ["mod", "cluster", "quality"].map(|name| read(&format!("../director/src/monitoring/metrics/{name}.rs")));
+    let files = ["mod", "cluster", "quality", "usage"]
+        .map(|name| read(&format!("../director/src/monitoring/metrics/{name}.rs")));
     let source = files.into_iter().collect::<Result<String>>()?;
     let defined: usize =
         [".gauge(", ".gauges(", ".counters(", ".durations("].iter().map(|it| source.matches(it).count()).sum();

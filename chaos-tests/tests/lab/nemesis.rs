@@ -84,11 +84,13 @@ fn long_outages_are_listed_as_problems() -> Result<()> {
 }
 
 #[test]
-#[ignore = "needs PostgreSQL, and takes two minutes: `make test-long` runs it"]
+#[ignore = "needs PostgreSQL, and takes six minutes: `make test-long` runs it"]
 fn postgresql_recovers_from_a_crash_a_hang_and_the_loss_of_its_server() -> Result<()> {
+    const SCHEDULE: &str = "service-crash; service-hang; server-cut-off hold=45000ms; array-busy hold=36000ms; \
+                            writes-hang hold=36000ms; file-system-frozen hold=36000ms; gateway-lost hold=36000ms";
     let folder = tempfile::tempdir()?;
     let schedule = folder.path().join("short");
-    std::fs::write(&schedule, "service-crash; service-hang; server-cut-off hold=45000ms")?;
+    std::fs::write(&schedule, SCHEDULE)?;
     let report = Some(folder.path().join("report.html"));
     let options = Options { postgresql: true, seed: Some(2), schedule: Some(schedule), report, ..Options::default() };
     let _turn = alone()?;

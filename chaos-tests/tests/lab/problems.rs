@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use serde_json::{Value, json};
+use twinrail_lab::layout::LAN_HOST;
 use twinrail_lab::web::Site;
 use twinrail_lab::{Cli, Lab, Layout};
 
@@ -48,9 +49,12 @@ fn a_deleted_target_and_a_failed_service_are_outages() -> Result<()> {
         let history = cli.wait_until("problem list --all --profile shop", WITHIN, |list| outages(list).is_empty())?;
         ensure!(problems(&history).any(|problem| problem["name"] == outage["name"]), "{history}");
 
+        the_history_has_it_all(lab, cli)?;
+        half_working_parts_are_listed(lab, cli, &site)?;
+
         array.protect("shop", 1)?;
         lab.script("s1", &format!("! dd if=/dev/zero of={}/new count=1 conv=fsync", site.directory(lab, "s1")))?;
-        cli.wait_until("problem list", WITHIN, |list| list.to_string().contains("write of LUN 1 has failed"))?;
+        cli.wait_until("problem list", WITHIN, |list| list.to_string().contains("make the LUN writable"))?;
         cli.must_fail("problem list --profile shpo", "shpo").map(drop)
     })
 }
@@ -82,6 +86,31 @@ fn silent_outages_are_listed(lab: &Lab, cli: &Cli, site: &Site) -> Result<()> {
     cli.set_access_list("update", "closed", &["allow in", "allow out"])?;
     cli.wait_until("problem list", WITHIN, |list| site.get(lab, "starts").is_ok() && !has(list, "TRAFFIC_BLOCKED"))
         .map(drop)
+}
+
+fn the_history_has_it_all(lab: &Lab, cli: &Cli) -> Result<()> {
+    let history = cli.json("profile history shop --since 1h")?.to_string();
+    for value in ["latencyUs", "cpuCores", "memoryBytes", "freeBytes", "SERVICE_FAILED: ", "access-lists/closed"] {
+        ensure!(history.contains(value), "the history lacks {value}: {history}");
+    }
+    ensure!(lab.metrics("d1")?.contains(r#"twinrail_mount_free_bytes{profile="shop",mount="data"}"#), "no metric");
+    cli.must_fail("profile history shpo", "shpo").map(drop)
+}
+
+/// The service answers its local check through all of these.
+fn half_working_parts_are_listed(lab: &Lab, cli: &Cli, site: &Site) -> Result<()> {
+    const DAMAGE: &str = "device=$(findmnt -no SOURCE .); mkdir rows; sync -f .
+        debugfs -w -R 'zap_block -f rows -p 7 0' $device; blockdev --flushbufs $device; ! ls rows/1";
+    let on_disk = |script: &str| lab.script("s1", &format!("cd {}; {script}", site.directory(lab, "s1")));
+    cli.run(&format!("vnic update shop/www --route 192.0.2.0/24@{LAN_HOST} --route 198.51.100.0/24@10.70.0.250"))?;
+    on_disk(DAMAGE)?;
+    on_disk("fsfreeze --freeze .")?;
+    let reasons = ["GATEWAY_SILENT", "FILE_SYSTEM_DAMAGED", "FILE_SYSTEM_BLOCKED"];
+    let listed = cli.wait_until("problem list", WITHIN, |list| reasons.iter().all(|reason| has(list, reason)));
+    on_disk("fsfreeze --unfreeze .")?;
+    let listed = listed?.to_string();
+    ensure!(listed.matches("does not answer").count() == 1 && listed.contains("gateway 10.70.0.250"), "{listed}");
+    Ok(())
 }
 
 #[test]

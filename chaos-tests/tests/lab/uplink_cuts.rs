@@ -6,7 +6,7 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 use twinrail_lab::measure::clock;
 use twinrail_lab::scenario::{AFTERMATH, Scenario, flowed_on, wait_until};
-use twinrail_lab::{Layout, Segment};
+use twinrail_lab::{Lab, Layout, Segment};
 
 use crate::harness::with_traffic;
 use crate::steps::director_in;
@@ -37,8 +37,20 @@ fn vnics_leave_a_director_whose_lan_port_is_down() -> Result<()> {
             |scenario| scenario.lab.restore_cable(&home, Segment::Lan),
         )?;
         scenario.finish_unbroken()?;
+        a_server_is_not_ready_without_the_lan(&scenario.lab)?;
         scenario.lab.check_flights().map(drop)
     })
+}
+
+fn a_server_is_not_ready_without_the_lan(lab: &Lab) -> Result<()> {
+    let server = lab.cli("s1")?;
+    for director in lab.layout.director_names() {
+        lab.cut_cable(&director, Segment::Lan)?;
+    }
+    wait_until(DONE_WITHIN, "the server to notice", || Ok(server.run("server wait --timeout 200ms").is_err()))?;
+    server.must_fail("server wait --timeout 2s", "does not reach the LAN")?;
+    lab.restore_cable("d1", Segment::Lan)?;
+    server.run("server wait --timeout 30s").map(drop)
 }
 
 /// One director is drained, another's port was bad a moment ago, and the home dies: the port is used before it is relied upon.

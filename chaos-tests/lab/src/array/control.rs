@@ -2,12 +2,13 @@
 //! preloads the library that shares this file.
 
 use std::fs::File;
+use std::net::IpAddr;
 use std::os::unix::fs::FileExt;
 use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, bail};
 
 use crate::Lab;
 use crate::layout::ARRAY_NAME;
@@ -17,6 +18,7 @@ const FILE: &str = "io-control";
 const LATENCY: u64 = 0;
 const HOLDS: u64 = 1;
 const HELD: u64 = 4;
+const BUSY_PORTAL: u64 = 7;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Operation {
@@ -34,8 +36,17 @@ impl ArrayControl {
     }
 
     pub fn open(lab: &Lab) -> Result<Self> {
-        let file = File::options().read(true).write(true).open(lab.run_dir().join(ARRAY_NAME).join(FILE));
-        file.map(Self).context("the array was started without a slowness")
+        open_file(lab).map(Self)
+    }
+
+    /// Makes tgt answer BUSY at this IPv4 portal, to each command that returns no data. `None` ends that.
+    pub fn answer_busy(lab: &Lab, portal: Option<IpAddr>) -> Result<()> {
+        let octets = match portal {
+            Some(IpAddr::V4(address)) => address.octets(),
+            Some(IpAddr::V6(address)) => bail!("{address} is not an IPv4 address"),
+            None => [0; 4],
+        };
+        Ok(open_file(lab)?.write_all_at(&octets, 4 * BUSY_PORTAL)?)
     }
 
     /// Adds this time to every read, write and flush.
@@ -62,6 +73,11 @@ impl ArrayControl {
     fn set(&self, index: u64, value: u32) -> Result<()> {
         Ok(self.0.write_all_at(&value.to_ne_bytes(), 4 * index)?)
     }
+}
+
+fn open_file(lab: &Lab) -> Result<File> {
+    let file = File::options().read(true).write(true).open(lab.run_dir().join(ARRAY_NAME).join(FILE));
+    file.context("the array was started without a slowness")
 }
 
 impl Drop for ArrayControl {

@@ -14,8 +14,9 @@ use anyhow::{Context, Result, ensure};
 
 pub use self::connection::Connection;
 pub use self::processes::{DatabaseProcess, ProcessFinder, runs_code};
-use super::array::Array;
+use super::array::{Array, Slowness};
 use super::cluster::last_segment;
+use super::layout::LAN_HOST;
 use super::scenario::network_lines;
 use super::storage::{PROFILE, TARGET, add_array};
 use super::{Cli, Lab, shell};
@@ -50,7 +51,7 @@ pub fn deploy(lab: &mut Lab) -> Result<Array> {
     ensure!(Path::new(PROGRAMS).join("postgres").exists(), "the Debian package postgresql-15 is not installed");
     define_application(lab)?;
     let cli = lab.start_cluster()?;
-    let array = add_array(lab, &cli, None, &[(LUN, MEBIBYTES)])?;
+    let array = add_array(lab, &cli, Some(Slowness::NONE), &[(LUN, MEBIBYTES)])?;
     let mut create = Command::new("sh");
     create.args(["-euc", CREATE_DATABASE, PROGRAMS]).arg(array.medium(TARGET, LUN));
     shell::run(create.current_dir(lab.run_dir()))?;
@@ -60,7 +61,7 @@ pub fn deploy(lab: &mut Lab) -> Result<Array> {
         false => cli.run_all(SERVERS[1..].iter().map(|server| format!("server update {server} --spare")))?,
     }
     cli.run_all([
-        format!("vnic create {PROFILE}/net0 --lan prod --mac-pool macs --address {ADDRESS}/24"),
+        format!("vnic create {PROFILE}/net0 --lan prod --mac-pool macs --address {ADDRESS}/24 --route 192.0.2.0/24@{LAN_HOST}"),
         format!("profile update {PROFILE} --mount data,vhba=hba0,lun={LUN},options=noatime --service postgresql"),
         format!("profile update {PROFILE} --on-server-loss spare --on-failure move --spare-old-server"),
         format!("profile deploy {PROFILE} --server {} --timeout 2m", SERVERS[0]),

@@ -24,7 +24,7 @@ use twinrail_lab::{Lab, Layout, Process, interrupt};
 use self::recorder::Recorder;
 pub use self::seen::{ANSWERS_WITHIN, Commit, DatabaseSeen, Instance, STABLE_FOR, Table};
 use super::evidence::Evidence;
-use super::faults::{Struck, compact};
+use super::faults::{Struck, compact, half_working};
 use super::quiet::Service;
 use super::schedule::{Step, pick};
 use super::workload::Workload;
@@ -64,6 +64,8 @@ impl Move {
         match step.draw % 3 {
             // A move would change what was predicted.
             _ if step.fault == compact::MACHINE_POWER_CUT => Self::Never,
+            // The question is whether anything notices the fault without an operator.
+            _ if half_working::ALL.contains(&step.fault) => Self::Never,
             0 => Self::Never,
             1 => Self::BeforeFault(LONGEST_HEAD_START.mul_f64(fraction)),
             _ => Self::IntoFault(step.hold.mul_f64(fraction)),

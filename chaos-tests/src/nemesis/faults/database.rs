@@ -14,6 +14,7 @@ use twinrail_lab::scenario::eventually;
 use twinrail_lab::storage::TARGET;
 
 use super::compact::MACHINE_POWER_CUT;
+use super::half_working::{ARRAY_BUSY, FILE_SYSTEM_FROZEN, GATEWAY_LOST, WRITES_HANG};
 use super::outages::{ARRAY_FREEZE, TARGET_DELETED};
 use super::site::SITE_POWER_CUT;
 use super::{Fault, Interruption, Struck};
@@ -21,7 +22,7 @@ use crate::nemesis::schedule::Step;
 use crate::nemesis::world::{OBEYS_WITHIN, World};
 
 /// The schedule of a seed depends on this order.
-pub const ALL: [Fault; 11] = [
+pub const ALL: [Fault; 15] = [
     SERVER_POWER_CUT,
     SERVER_CUT_OFF,
     SERVER_HANG,
@@ -33,6 +34,10 @@ pub const ALL: [Fault; 11] = [
     TARGET_DELETED,
     VOLUME_SWAPPED,
     SITE_POWER_CUT,
+    ARRAY_BUSY,
+    WRITES_HANG,
+    FILE_SYSTEM_FROZEN,
+    GATEWAY_LOST,
 ];
 
 /// Added to the random duration of a generated step. A spare gets 35 s after the server counts as lost.

@@ -8,6 +8,7 @@
 mod cables;
 pub mod compact;
 pub mod database;
+pub(super) mod half_working;
 mod machines;
 mod operator;
 pub(super) mod outages;
@@ -138,6 +139,8 @@ pub fn minimum_hold(fault: Fault) -> Duration {
         outages::MINIMUM_HOLD
     } else if paths::ALL.contains(&fault) {
         paths::MINIMUM_HOLD
+    } else if half_working::ALL.contains(&fault) {
+        half_working::MINIMUM_HOLD
     } else {
         database::minimum_hold(fault)
     }

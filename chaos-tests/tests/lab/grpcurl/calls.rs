@@ -239,6 +239,7 @@ pub const CALLS: &[Call] = &[
     answers("ClusterService/StopCluster", r#"{"validateOnly": true}"#, &[("/outcome/effects/0/after", r#""stopped""#)]),
     refuses("ClusterService/CancelUpgrade", "{}", &["no upgrade is running"]),
     answers("DirectorService/ListDirectorPorts", r#"{"name": "directors/{home}"}"#, &[("/lanPorts/0/up", "true")]),
+    answers("TrafficService/GetProfileHistory", r#"{"name": "profiles/web-1"}"#, &[("/step", r#""60s""#)]),
     answers("TrafficService/GetHistory", r#"{"resource": "profiles/web-1/vnics/eth0"}"#, &[("/missingDirectors", "null")]),
     answers("DirectorService/ResumeDirector", r#"{"name": "directors/{home}"}"#, &[("/director/adminState", r#""ADMIN_STATE_ENABLED""#)]),
     answers("DirectorService/ResumeDirector", r#"{"name": "directors/{not:home}"}"#, &[("/director/adminState", r#""ADMIN_STATE_ENABLED""#)]),

@@ -24,11 +24,14 @@ use twinrail_proto::grpc::v1::{ClusterProblem, Reason, Severity};
 use super::{Finding, Invariant, Violation};
 use crate::nemesis::evidence::{Evidence, Round};
 use crate::nemesis::faults::database::SERVICE_HANG;
+use crate::nemesis::faults::half_working;
 use crate::nemesis::gaps::{self, Gap};
 use crate::nemesis::problems::Listing;
 use crate::nemesis::{bystanders, database};
 
 pub const LISTED_WITHIN: Nanos = 15 * SECOND;
+/// For a fault that only a periodic probe can find.
+const PROBED_WITHIN: Nanos = 30 * SECOND;
 const CLEARED_WITHIN: Nanos = 30 * SECOND;
 /// A database may recover long after its fault has ended, and its problem is rightly listed until then.
 const CLEARED_AFTER_RECOVERY: Nanos = 15 * SECOND;
@@ -43,7 +46,7 @@ const RECORDS: [Reason; 2] = [Reason::TaskFailed, Reason::ApplicationRecovered];
 
 pub const INVARIANT: Invariant = Invariant {
     name: "honest-status",
-    means: "from 15 s into a client's outage, every director that answers lists a critical problem that names the \
+    means: "from 15 s into a client's outage (30 s if everything half works), every director that answers lists a critical problem that names the \
          profile, and so do the alerts and the webhook; 30 s after the faults end, \
          no critical problem or warning names a profile",
     judge,
@@ -93,6 +96,12 @@ fn long_outages(seen: &Evidence) -> Vec<Outage<'_>> {
     for round in seen.rounds.iter().filter(|round| has_idle_disk && bystanders::FAULTS.contains(&round.step.fault)) {
         outages
             .push(Outage { client: bystanders::IDLE, gap: Gap { from: round.inflicted, to: round.healing, own: 0 } });
+    }
+    for Outage { gap, .. } in &mut outages {
+        let round = seen.round_at(gap.from + LISTED_WITHIN);
+        if round.is_some_and(|round| half_working::ALL.contains(&round.step.fault)) {
+            gap.own += PROBED_WITHIN - LISTED_WITHIN;
+        }
     }
     outages.retain(|outage| outage.gap.to > outage.due());
     outages
