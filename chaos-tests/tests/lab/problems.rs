@@ -90,7 +90,7 @@ fn silent_outages_are_listed(lab: &Lab, cli: &Cli, site: &Site) -> Result<()> {
 
 fn the_history_has_it_all(lab: &Lab, cli: &Cli) -> Result<()> {
     let history = cli.json("profile history shop --since 1h")?.to_string();
-    for value in ["latencyUs", "cpuCores", "memoryBytes", "freeBytes", "SERVICE_FAILED: ", "access-lists/closed"] {
+    for value in ["latencyUs", "cpuCores", "memoryBytes", "freeBytes", "SERVICE_FAILED: ", "accessLists/closed"] {
         ensure!(history.contains(value), "the history lacks {value}: {history}");
     }
     ensure!(lab.metrics("d1")?.contains(r#"twinrail_mount_free_bytes{profile="shop",mount="data"}"#), "no metric");
