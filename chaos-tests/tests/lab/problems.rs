@@ -50,7 +50,7 @@ fn a_deleted_target_and_a_failed_service_are_outages() -> Result<()> {
         ensure!(problems(&history).any(|problem| problem["name"] == outage["name"]), "{history}");
 
         the_history_has_it_all(lab, cli)?;
-        half_working_parts_are_listed(lab, cli, &site)?;
+        half_working_parts_are_listed(lab, cli, &site, &array.medium("shop", 1))?;
 
         array.protect("shop", 1)?;
         lab.script("s1", &format!("! dd if=/dev/zero of={}/new count=1 conv=fsync", site.directory(lab, "s1")))?;
@@ -98,12 +98,15 @@ fn the_history_has_it_all(lab: &Lab, cli: &Cli) -> Result<()> {
 }
 
 /// The service answers its local check through all of these.
-fn half_working_parts_are_listed(lab: &Lab, cli: &Cli, site: &Site) -> Result<()> {
-    const DAMAGE: &str = "device=$(findmnt -no SOURCE .); mkdir rows; sync -f .
-        debugfs -w -R 'zap_block -f rows -p 7 0' $device; blockdev --flushbufs $device; ! ls rows/1";
+fn half_working_parts_are_listed(lab: &Lab, cli: &Cli, site: &Site, medium: &Path) -> Result<()> {
     let on_disk = |script: &str| lab.script("s1", &format!("cd {}; {script}", site.directory(lab, "s1")));
     cli.run(&format!("vnic update shop/www --route 192.0.2.0/24@{LAN_HOST} --route 198.51.100.0/24@10.70.0.250"))?;
-    on_disk(DAMAGE)?;
+    // The kernel refuses writes to a mounted device, so the array's medium is damaged. A freeze makes that consistent.
+    on_disk(&format!(
+        "fsfreeze --freeze .; debugfs -w -R 'zap_block -f lost+found -p 7 0' {} || true; fsfreeze --unfreeze .
+         blockdev --flushbufs $(findmnt -no SOURCE .); ls lost+found/1 || true",
+        medium.display()
+    ))?;
     on_disk("fsfreeze --freeze .")?;
     let reasons = ["GATEWAY_SILENT", "FILE_SYSTEM_DAMAGED", "FILE_SYSTEM_BLOCKED"];
     let listed = cli.wait_until("problem list", WITHIN, |list| reasons.iter().all(|reason| has(list, reason)));

@@ -141,13 +141,15 @@ function EventLine({ event }: { event: Event }): JSX.Element {
   const tone = event.severity === Severity.CRITICAL ? "bad" : event.severity === Severity.WARNING ? "warn" : "idle";
   const length = event.endTime ? `for ${elapsed(event.time, event.endTime)}` : event.open ? "open" : "end unknown";
   return (
-    <small>
-      {time(event.time)}{" "}
-      <Badge is={[tone, isProblem ? `${words(Severity[event.severity])}, ${length}` : words(EventKind[event.kind])]} />{" "}
+    <small class="inline">
+      {time(event.time)}
+      <Badge is={[tone, isProblem ? `${words(Severity[event.severity])}, ${length}` : words(EventKind[event.kind])]} />
       {event.resource.startsWith("failovers/") ? (
         <Ref to={event.resource} label={event.text} />
       ) : (
-        <Message text={event.text} />
+        <span>
+          <Message text={event.text} />
+        </span>
       )}
     </small>
   );
@@ -162,7 +164,7 @@ function NeighbourLine({ of: { profile, summary, duration: shared } }: { of: Nei
     writtenBytesPerSecond !== undefined && `disks ${size(writtenBytesPerSecond + (readBytesPerSecond ?? 0n))}/s`,
   ];
   return (
-    <small>
+    <small class="inline">
       Neighbour <Ref to={profile} /> {facts.filter(Boolean).join(", ")}
     </small>
   );
