@@ -21,7 +21,7 @@ import { Chart } from "./Chart";
 import { toSlots, type Values } from "./series";
 
 const PERIODS = { Hour: 1, "6 hours": 6, Day: 24, Week: 168, Month: 720 };
-const REFRESH_MS = 30_000;
+const REFRESH_MS = { hour: 10_000, longer: 60_000 };
 
 type Reading = (point: Point) => number | bigint | undefined;
 
@@ -91,7 +91,7 @@ function TimeLine({ name, hours, until }: { name: string; hours: number; until: 
     const [startTime, endTime] = [timestampFromMs(end - 3_600_000 * hours), timestampFromMs(end)];
     return call(TrafficService.method.getProfileHistory, { name, startTime, endTime });
   }
-  const { value: history, error } = useLoad(load, [], REFRESH_MS);
+  const { value: history, error } = useLoad(load, [], hours === PERIODS.Hour ? REFRESH_MS.hour : REFRESH_MS.longer);
   if (error) return <Callout tone="warn" text={`Cannot read the history: ${error}`} />;
   if (!history) return <p class="muted">Loading…</p>;
   return (

@@ -57,7 +57,7 @@ impl Tier {
     /// The index of the finest tier that has the period, in a number of points that a screen can show.
     pub fn choose(since: UnixMillis, until: UnixMillis, now: UnixMillis) -> usize {
         let fits = |tier: &Self| {
-            until - since <= MOST_POINTS * tier.millis()
+            (until - since) / tier.millis() <= MOST_POINTS
                 && now.saturating_sub(since) <= u64::from(tier.files) * tier.millis()
         };
         TIERS.iter().position(fits).unwrap_or(TIERS.len() - 1)
@@ -257,7 +257,7 @@ mod tests {
     fn a_period_gets_the_finest_tier_that_has_it() {
         let now = 100 * DAY;
         for (ago, length, tier) in
-            [(DAY, DAY / 4, 0), (DAY, DAY, 1), (3 * DAY, 1, 1), (3 * DAY, 3 * DAY, 2), (8 * DAY, 1, 2)]
+            [(DAY, DAY / 4 + 9, 0), (DAY, DAY, 1), (3 * DAY, 1, 1), (3 * DAY, 3 * DAY, 2), (8 * DAY, 1, 2)]
         {
             assert_eq!(Tier::choose(now - ago, now - ago + length, now), tier, "{ago}, {length}");
         }
