@@ -81,6 +81,10 @@ function Header(): JSX.Element {
 }
 
 function Navigation(): JSX.Element {
+  // On a phone, the links are one row that scrolls.
+  useEffect(() => {
+    document.querySelector("nav [aria-current=page]")?.scrollIntoView({ block: "nearest", inline: "center" });
+  }, [shown.value]);
   return (
     <nav aria-label="Pages">
       {Object.entries(GROUPS).map(([group, pages]) => (

@@ -19,7 +19,9 @@ export async function call<I extends DescMessage, O extends DescMessage>(
 
 export function describe(error: unknown): string {
   const { cause, rawMessage } = ConnectError.from(error);
-  return cause instanceof TypeError ? "cannot reach `twinrail web`: check that it is running" : rawMessage;
+  if (cause instanceof TypeError) return "cannot reach `twinrail web`: check that it is running";
+  // The library's words for a response that ends early.
+  return rawMessage === "missing trailer" ? "the connection to the directors was lost" : rawMessage;
 }
 
 export function sleep(ms: number): Promise<void> {

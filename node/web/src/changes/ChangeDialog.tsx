@@ -8,9 +8,12 @@ import { Checkbox, Form } from "../forms/Form";
 import { fromDraft } from "../forms/fields";
 import { count, time } from "../model/format";
 import { cached } from "../model/health";
+import { noQuorum } from "../model/problems";
 import { select } from "../model/route";
+import { isStale, offline } from "../model/store";
 import { Badge, Callout, Prose } from "../ui/parts";
-import { type Change, current, followed, notice } from "./change";
+import { type Change, current, followed, notice, riskOfForce } from "./change";
+import { Explanation } from "./Explanation";
 import { Plan } from "./Plan";
 import { Submission } from "./submission";
 
@@ -37,6 +40,12 @@ export function ChangeDialog({ change }: { change: Change }): JSX.Element {
     if (current.value === change) dialog.current?.showModal();
   };
   useLayoutEffect(show, []);
+  // A link in the dialog leads to details that the dialog would cover.
+  useEffect(() => {
+    const leave = (): void => void (token.value || submissionOf(change).isEdited || close());
+    addEventListener("hashchange", leave);
+    return () => removeEventListener("hashchange", leave);
+  }, [change]);
   return (
     <dialog ref={dialog} aria-labelledby="dialog-title" onCancel={onEscape} onClose={show}>
       <h2 id="dialog-title">{change.title}</h2>
@@ -73,6 +82,7 @@ function Editor({
   const disruptions = plan.value?.disruptions.length ?? 0;
   const warnings = plan.value?.warnings.length ?? 0;
   const showsPlan = !change.token && !change.hidesPlan;
+  const outage = noQuorum.value?.text ?? (isStale.value && offline.value);
   const typedName = useSignal("");
   const isConfirmed = typedName.value.trim() === (change.confirmation ?? "");
   const timer = useRef(0);
@@ -132,23 +142,26 @@ function Editor({
             />
           </div>
         )}
-        {plan.value && showsPlan && (
-          <Plan plan={plan.value} outdated={submission.isOutdated.value} hasSecret={submission.hasSecret} />
-        )}
         {submission.isWaiting.value && !plan.value && showsPlan && <p class="muted">Waiting for the cluster's plan…</p>}
+      </div>
+      {plan.value && showsPlan && (
+        <Plan plan={plan.value} outdated={submission.isOutdated.value} hasSecret={submission.hasSecret} />
+      )}
+      <div class="dialog-foot">
+        <div role="alert">
+          {wasKept && <Callout tone="idle" text="Your input is kept. Select Cancel to discard it." />}
+          {outage && <Callout tone="warn" text={`No change can be made now: ${outage}.`} />}
+          {errors.value[""]?.split("\n").map((line) => (
+            <Explanation key={line} tone="bad" text={line} />
+          ))}
+        </div>
         {offersForce.value && (
           <Checkbox
-            label={`Force the change. ${change.forceRisk ?? "Applications that use its disks may lose data."}`}
+            label={`Force the change. ${change.forceRisk ?? riskOfForce(submission.blockers.value)}`}
             checked={force.value}
             onChange={(it) => submission.edit(draft.value, it)}
           />
         )}
-      </div>
-      <div class="dialog-foot">
-        <div role="alert">
-          {wasKept && <Callout tone="idle" text="Your input is kept. Select Cancel to discard it." />}
-          {errors.value[""] && <Callout tone="bad" text={errors.value[""]} />}
-        </div>
         {disruptions > 0 && <Badge is={["warn", `${count(disruptions, "disruption")} in the plan`]} />}
         {warnings > 0 && <Badge is={["warn", `${count(warnings, "warning")} in the plan`]} />}
         <button type="button" onClick={close}>

@@ -3,6 +3,7 @@
 import { type DescMethodUnary, fromJson, type JsonObject } from "@bufbuild/protobuf";
 import { signal } from "@preact/signals";
 import type { Disruption, Effect, Outcome } from "@v1/common";
+import { Reason } from "@v1/reason";
 import type { Token } from "@v1/token";
 import { call } from "../api/client";
 import type { Field } from "../forms/fields";
@@ -18,7 +19,7 @@ export interface Change {
   confirmation?: string;
   /** The dialog opens with "Force" selected. */
   forced?: boolean;
-  /** What forcing can cost, if that is not the data on disks. */
+  /** What forcing can cost, if that does not depend on what blocks the change. */
   forceRisk?: string;
   /** The change affects no resource, so its plan is empty. */
   hidesPlan?: boolean;
@@ -52,6 +53,14 @@ export const notice = signal("");
 /** The task of the latest change that had one. */
 export const followed = signal("");
 export const NOTICE_MS = 5000;
+
+/** `blockers` is empty while they are unknown. */
+export function riskOfForce(blockers: Reason[]): string {
+  const concernsData = (reason: Reason): boolean => /^(DISK_|APPLICATION_IN_USE)/.test(Reason[reason] ?? "");
+  if (blockers.length === 0 || blockers.some(concernsData)) return "Applications that use its disks may lose data.";
+  if (blockers.every((it) => it === Reason.GUARANTEE_SUSPENDED)) return "Adapters may lose their guaranteed bandwidth.";
+  return "Its applications may stop, and fail to start again.";
+}
 
 export function begin(change: Change): void {
   current.value = change;

@@ -7,7 +7,7 @@ import { get } from "../model/store";
 import type { ActionProps } from "./Action";
 import type { Change } from "./change";
 import { KINDS, kindOf } from "./kinds";
-import { cancelRelease, drain, evacuate, place, refill, resume, undeploy } from "./operations";
+import { cancelRelease, drain, evacuate, place, refill, restart, resume, start, stop, undeploy } from "./operations";
 import { continueReboot, startCluster, stopCluster } from "./power";
 
 export function acknowledge({ name, text, acknowledgedBy }: ClusterProblem): Change {
@@ -24,6 +24,24 @@ export function acknowledge({ name, text, acknowledgedBy }: ClusterProblem): Cha
     request: { name, withdraw },
     hidesPlan: true,
   };
+}
+
+/** The buttons for the commands in a problem's advice. */
+export function advised({ nextStep }: ClusterProblem): ActionProps[] {
+  const commands = [...nextStep.matchAll(/`twinrail (profile|server|director) ([a-z]+) ([a-z0-9-]+)`/g)];
+  return commands.flatMap(([, noun, verb = "", id]) => {
+    const name = `${noun}s/${id}`;
+    const profile = get("profiles", name);
+    const buttons: Record<string, [string, () => Change] | undefined> = {
+      start: profile?.stopped ? ["Start", () => start(name)] : ["Restart", () => restart(name)],
+      deploy: profile && ["Deploy", () => place(profile)],
+      evacuate: ["Evacuate", () => evacuate(name)],
+      refill: ["Refill", () => refill(name)],
+      resume: ["Resume", () => resume(name)],
+    };
+    const [button, kind] = [buttons[verb], kindOf(name)];
+    return button && kind ? { kind, label: button[0], change: button[1] } : [];
+  });
 }
 
 /** The buttons for the actions that the directors offer. */
@@ -48,6 +66,12 @@ function repeat({ kind, subject, target }: Task): Change | undefined {
       return profile && place(profile, target);
     case TaskKind.UNDEPLOYMENT:
       return undeploy(subject);
+    case TaskKind.START:
+      return start(subject);
+    case TaskKind.RESTART:
+      return restart(subject);
+    case TaskKind.STOP:
+      return stop(subject);
     case TaskKind.EVACUATION:
       return evacuate(subject, target);
     case TaskKind.REFILL:

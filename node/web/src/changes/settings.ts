@@ -5,13 +5,13 @@ import { DirectorRole } from "@v1/director";
 import type { Collection } from "../api/resources";
 import { type Draft, type Field, MAP_KEY, type Option } from "../forms/fields";
 import {
+  accessRules,
   addresses,
   bandwidth,
   bytes,
   integer,
   integers,
   keyValues,
-  lines,
   phrases,
   prefixLength,
   seconds,
@@ -94,7 +94,7 @@ function allowedPools(key: string, label: string, kind: string): Field {
 
 export const accessList: Field[] = [
   text("rules", "Rules", {
-    notation: lines,
+    notation: accessRules,
     multiline: true,
     wide,
     placeholder: "allow in tcp from 10.0.0.0/8 port 443\nallow out tcp established",

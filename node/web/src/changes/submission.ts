@@ -3,9 +3,10 @@
 import type { JsonObject } from "@bufbuild/protobuf";
 import { Code, ConnectError } from "@connectrpc/connect";
 import { type Signal, signal } from "@preact/signals";
+import { Reason } from "@v1/reason";
 import { describe, sleep } from "../api/client";
-import { type Draft, type Errors, type Field, fromDraft, locate, REQUIRED, toDraft } from "../forms/fields";
-import { BadRequestSchema, ErrorInfoSchema } from "../gen/error_details_pb";
+import { type Draft, type Errors, type Field, fromDraft, locate, placeIn, REQUIRED, toDraft } from "../forms/fields";
+import { BadRequestSchema, ErrorInfoSchema, PreconditionFailureSchema } from "../gen/error_details_pb";
 import { term } from "../model/wording";
 import { type Change, current, type Result, send } from "./change";
 
@@ -36,6 +37,8 @@ export class Submission {
   hasSecret = false;
   readonly force = signal(false);
   readonly offersForce = signal(false);
+  /** Why force is offered. */
+  readonly blockers = signal<Reason[]>([]);
   readonly busy = signal(false);
   /** Empty required fields are not marked until the first attempt to commit. */
   private attempted = false;
@@ -48,7 +51,7 @@ export class Submission {
     this.fields = change.fields ?? [];
     this.initial = toDraft(this.fields, change.request);
     this.draft = signal(this.initial);
-    if (change.forced) this.offerForce();
+    if (change.forced) this.offerForce([]);
     this.force.value = this.offersForce.value;
   }
 
@@ -75,7 +78,8 @@ export class Submission {
       this.plan.value = plan;
       this.isOutdated.value = false;
       if (plan) this.errors.value = {};
-      if (plan?.disruptions.some((it) => it.blocking)) this.offerForce();
+      const blockers = plan?.disruptions.filter((it) => it.blocking) ?? [];
+      if (blockers.length > 0) this.offerForce(blockers.map((it) => it.reason));
       return request;
     } catch (error) {
       if (turn !== this.turn) return undefined;
@@ -129,7 +133,8 @@ export class Submission {
     return { ...(this.change.prepare?.(request) ?? request), ...(this.force.value && { force: true }) };
   }
 
-  private offerForce(): void {
+  private offerForce(blockers: Reason[]): void {
+    this.blockers.value = blockers;
     this.offersForce.value = "force" in this.change.method.input.field;
   }
 
@@ -137,12 +142,18 @@ export class Submission {
     const errors: Errors = {};
     for (const { field, description } of error.findDetails(BadRequestSchema).flatMap((it) => it.fieldViolations)) {
       const path = locate(this.fields, this.draft.value, field);
-      const subject = path ? "" : `${term(field.slice(field.lastIndexOf(".") + 1))}: `;
+      const subject = path
+        ? placeIn(this.fields, this.draft.value, field)
+        : `${term(field.slice(field.lastIndexOf(".") + 1))}: `;
       errors[path] = [errors[path], subject + description].filter(Boolean).join("; ");
     }
     const reason = error.findDetails(ErrorInfoSchema)[0]?.reason;
     const name = reason?.endsWith("_EXISTS") ? this.fields.find((it) => it.key.endsWith("_id")) : undefined;
-    if (reason === "CHANGE_BLOCKED") this.offerForce();
+    if (reason === "CHANGE_BLOCKED") {
+      const blockers = error.findDetails(PreconditionFailureSchema).flatMap((it) => it.violations);
+      this.offerForce(blockers.map(({ type }) => Reason[type.replace("REASON_", "") as keyof typeof Reason]));
+      if (blockers.length > 0) errors[""] = blockers.map((it) => `Blocked: ${it.description}`).join("\n");
+    }
     this.errors.value = Object.keys(errors).length > 0 ? errors : { [name?.key ?? ""]: describe(error) };
     this.plan.value = undefined;
     this.isWaiting.value = false;

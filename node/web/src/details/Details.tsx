@@ -34,8 +34,9 @@ import { History } from "../charts/History";
 import { mayReadLogs } from "../log/LogPage";
 import { capital, short } from "../model/format";
 import { uplinkCondition } from "../model/health";
+import { usedBy } from "../model/references";
 import { href, select } from "../model/route";
-import { type Adapter, find, openTasks, origins, profilesOn, statusOf, usedBy } from "../model/store";
+import { type Adapter, find, openTasks, origins, profilesOn, statusOf } from "../model/store";
 import { POOL_COLUMNS, QOS_COLUMNS, USER_COLUMNS } from "../pages/columns";
 import { ProblemsOf } from "../status/problems";
 import { TaskCards } from "../status/tasks";
@@ -119,12 +120,18 @@ function describe(it?: Resource | Adapter): [JSX.Element, Operations?] {
           statusOf(it.name)?.alive === false && !it.confirmedOff && (() => confirmOff("director", it.name)),
       });
     case "twinrail.v1.Profile":
-      return view(<ProfileDetails profile={it} />, {
-        [it.binding ? "Move" : "Deploy"]: () => place(it),
-        Undeploy: it.binding && (() => undeploy(it.name)),
-        "Keep on its server": (it.binding?.pending || it.binding?.liveMove) && (() => cancelRelease(it.name)),
-        ...applicationOperations(it),
-      });
+      return view(
+        <>
+          <ProfileDetails profile={it} />
+          <UsedBy name={it.name} />
+        </>,
+        {
+          [it.binding ? "Move" : "Deploy"]: () => place(it),
+          Undeploy: it.binding && (() => undeploy(it.name)),
+          "Keep on its server": (it.binding?.pending || it.binding?.liveMove) && (() => cancelRelease(it.name)),
+          ...applicationOperations(it),
+        },
+      );
     case "twinrail.v1.Vnic":
     case "twinrail.v1.Vhba":
       return view(<AdapterDetails adapter={it} />, { "Move home": Boolean(it.home?.director) && (() => moveHome(it)) });
@@ -172,7 +179,9 @@ function UsedBy({ name }: { name: string }): JSX.Element | null {
   const users = usedBy.value.get(name);
   return users ? (
     <Section title="Used by">
-      <Refs to={users} />
+      {[...Map.groupBy(users, (user) => kindOf(user)?.noun ?? "")].map(([noun, names]) => (
+        <Refs key={noun} label={capital(noun)} to={names} />
+      ))}
     </Section>
   ) : null;
 }

@@ -1,10 +1,11 @@
 // Keeps the replica current: one Watch stream for changes, and polling for status and rates.
 
+import { create } from "@bufbuild/protobuf";
 import { Code, ConnectError, createClient } from "@connectrpc/connect";
 import { ClusterService } from "@v1/cluster";
 import { EventService } from "@v1/event";
 import { TaskService } from "@v1/task";
-import { TrafficService } from "@v1/traffic";
+import { TrafficSchema, TrafficService } from "@v1/traffic";
 import { UserService } from "@v1/user";
 import { call, describe, headers, sleep, transport } from "../api/client";
 import { COLLECTIONS, type Collection, collectionOf, list, MAX_PAGE_SIZE } from "../api/resources";
@@ -16,7 +17,7 @@ import type { Replica } from "./replica";
 const RECENT_FAILOVERS = 10;
 /** A director sends a message at least every 5 seconds. */
 const SILENCE_MS = 12_000;
-/** The list of problems is out of date if a read takes longer. */
+/** The list of problems and the rates are out of date if a read takes longer. */
 const OVERDUE_MS = 5000;
 const POLL_MS = 1000;
 const MAX_POLL_MS = 15_000;
@@ -27,6 +28,7 @@ export class Feed {
   /** The reason why the watch or a poll is failing. */
   private readonly problems = new Map<unknown, string>();
   private mustList = true;
+  private trafficExpiry?: ReturnType<typeof setTimeout>;
 
   constructor(
     private readonly replica: Replica,
@@ -94,6 +96,8 @@ export class Feed {
 
   private async readTraffic(): Promise<void> {
     this.publish({ traffic: await call(TrafficService.method.getTraffic, { limit: 1000 }) });
+    clearTimeout(this.trafficExpiry);
+    this.trafficExpiry = setTimeout(() => this.publish({ traffic: create(TrafficSchema) }), OVERDUE_MS);
   }
 
   private async readStatus(collections: Collection[]): Promise<void> {

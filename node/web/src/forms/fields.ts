@@ -7,6 +7,8 @@ export interface Notation {
   /** Throws an error that says what is expected. */
   parse(text: string): JsonValue;
   format(value: JsonValue): string;
+  /** For a list on several lines: the line of this item, from 1. */
+  lineOf?(text: string, index: number): number | undefined;
 }
 
 export type Option = [value: string, label: string];
@@ -151,6 +153,14 @@ function put(message: JsonObject, [step = "", ...rest]: string[], value?: JsonVa
   const result = rest.length > 0 && Object.keys(inner).length > 0 ? inner : value;
   if (result === undefined) delete message[step];
   else message[step] = result;
+}
+
+/** `Line 3: ` if an API error is about one item of a field with several lines. */
+export function placeIn(fields: Field[], draft: Draft, apiPath: string): string {
+  const [, key = "", index] = /^(.*)\[(\d+)]$/.exec(apiPath) ?? [];
+  const field = fields.find((it) => it.key === key);
+  const line = field?.kind === "text" && field.notation?.lineOf?.(String(draft.values[key]), Number(index));
+  return line ? `Line ${line}: ` : "";
 }
 
 /** The path of the field that an API error is about, or "". The API names rows by index, map key or director. */

@@ -6,10 +6,16 @@ import type { Notation } from "./fields";
 
 const MAX_UINT32 = 2 ** 32 - 1;
 
-/** A number with one of these units, which are case-insensitive. The result must be a whole number. */
-function quantity(text: string, units: Record<string, number>, max: number, expected: string): number {
+/** A number with one of these units, which are case-insensitive. The rounded result must be a whole number. */
+function quantity(
+  text: string,
+  units: Record<string, number>,
+  max: number,
+  expected: string,
+  round: (value: number) => number = Number,
+): number {
   const [, digits, unit = ""] = /^(\d+(?:\.\d+)?)\s*(\S*)$/.exec(text.toLowerCase()) ?? [];
-  const value = Number((Number(digits) * Number(units[unit])).toFixed(6));
+  const value = round(Number((Number(digits) * Number(units[unit])).toFixed(6)));
   if (!Number.isInteger(value)) throw new Error(`expected ${expected}`);
   if (value > max) throw new Error("the value is too large");
   return value;
@@ -40,9 +46,12 @@ export const bandwidth: Notation = {
 export const bytes: Notation = {
   parse(text) {
     const units = { "": 1, k: 2 ** 10, m: 2 ** 20, g: 2 ** 30, t: 2 ** 40 };
-    return String(quantity(text.replace(/ib$/i, ""), units, 2 ** 53, "a size in binary units, such as 10 GiB"));
+    const expected = "a size in binary units, such as 10 GiB";
+    // A fraction is rounded up to whole blocks, which a disk needs.
+    const round = (value: number): number => (text.includes(".") ? Math.ceil(value / 4096) * 4096 : value);
+    return String(quantity(text.replace(/ib$/i, ""), units, 2 ** 53, expected, round));
   },
-  format: (value) => exact(Number(value), { MiB: 2 ** 20, GiB: 2 ** 30, TiB: 2 ** 40 }),
+  format: (value) => exact(Number(value), { KiB: 2 ** 10, MiB: 2 ** 20, GiB: 2 ** 30, TiB: 2 ** 40 }),
 };
 
 export const seconds: Notation = {
@@ -73,8 +82,16 @@ export const profileNames: Notation = {
   parse: (text) => (keywords.parse(text) as string[]).map((name) => `profiles/${name.replace(/^profiles\//, "")}`),
   format: (value) => (value as string[]).map((name) => name.replace(/^profiles\//, "")).join(", "),
 };
-export const lines: Notation = {
-  parse: (text) => phrases.parse(text.replaceAll("\n", ";")),
+
+/** A comma separates rules too, unless it continues a list of ports. */
+function numberedRules(text: string): [line: number, rule: string][] {
+  const rulesOf = (line: string): string[] => line.split(/;|,(?!\s*\d)/).flatMap((rule) => rule.trim() || []);
+  return text.split("\n").flatMap((line, at) => rulesOf(line).map((rule): [number, string] => [at + 1, rule]));
+}
+
+export const accessRules: Notation = {
+  parse: (text) => numberedRules(text).map(([, rule]) => rule),
+  lineOf: (text, index) => numberedRules(text)[index]?.[0],
   format: (value) => (value as string[]).join("\n"),
 };
 

@@ -63,9 +63,10 @@ export function rate(bitsPerSecond: number | bigint = 0): string {
   return scaled(Number(bitsPerSecond), 1000, ["b/s", "kb/s", "Mb/s", "Gb/s", "Tb/s"]);
 }
 
-/** Empty for 0, which the API uses for "none" and "unknown". */
+/** A setting, so it is not rounded. Empty for 0, which the API uses for "none" and "unknown". */
 export function mbps(value: number): string {
-  return value ? rate(value * 1e6) : "";
+  if (!value) return "";
+  return value < 1000 ? `${value}\u00a0Mb/s` : `${value / 1000}\u00a0Gb/s`;
 }
 
 export function size(bytes: bigint): string {

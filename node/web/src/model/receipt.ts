@@ -24,8 +24,10 @@ export function causeOf({ cause }: Failover): string {
       return `Director ${short(cause.value)} was drained`;
     case "profileMove":
       if (cause.value.failure?.reason === Reason.SHUTTING_DOWN) return `Server ${short(cause.value.from)} shut down`;
+      if (cause.value.failure?.reason === Reason.PREEMPTED) return "A takeover needed the room";
       if (cause.value.failure) return `An application failed on ${short(cause.value.from)}`;
-      return cause.value.serverLost ? `Server ${short(cause.value.from)} was lost` : "Planned move of a profile";
+      if (cause.value.serverLost) return `Server ${short(cause.value.from)} was lost`;
+      return cause.value.to ? "Planned move of a profile" : "Undeployment of a profile";
     case "rebalance":
       return "Rebalance";
     case "homeless":

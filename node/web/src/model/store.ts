@@ -86,18 +86,6 @@ export const profilesOn = computed(() => Map.groupBy(all("profiles"), (it) => it
 export const origins = computed(() => new Set(all("profiles").flatMap((it) => it.binding?.displacedFrom ?? [])));
 export const rates = computed(() => new Map(traffic.value?.adapters.map((it) => [it.adapter, it])));
 
-/** The adapters that refer to each LAN, SAN, pool, QoS policy and access list. */
-export const usedBy = computed(() => {
-  const users = new Map<unknown, string[]>();
-  for (const it of adapters.value) {
-    const own = isVnic(it)
-      ? [it.lan, it.macSource.value, ...it.ipPools, it.restrictions?.accessList]
-      : [it.san, it.wwnSource.value];
-    for (const used of [...own, it.qosPolicy]) (users.has(used) ? users : users.set(used, [])).get(used)?.push(it.name);
-  }
-  return users;
-});
-
 /** Only decides which buttons to show. The directors check every call. */
 export function hasRole(roles: Role[]): boolean {
   return caller.value?.roles.some((it) => it === Role.CLUSTER_ADMIN || roles.includes(it)) ?? true;

@@ -23,14 +23,30 @@ const FIELDS = new Map(
     shared_luns: "shared LUNs",
     block_length: "block size",
     octets: "size",
+    local_name: "name on servers",
+    quarantine_seconds: "quarantine in seconds",
+    "rails.a": "address on rail A",
+    "rails.b": "address on rail B",
+  }),
+);
+
+/** What precedes the key of a map's entry, if that is not the singular of the map's name. */
+const ENTRIES = new Map(
+  Object.entries({
+    after: "starts after",
+    uplinks: "uplink of",
+    masks: "LUNs of",
+    vhba_chap: "CHAP of",
+    volume: "volume of",
   }),
 );
 
 /** A field name or a reason code in words: `VLAN_MTU_TOO_LOW` becomes `VLAN MTU too low`. */
 export function term(name: string): string {
-  return (FIELDS.get(name) ?? words(name))
+  const [, map, key, rest] = /^(\w+)\[(.*)]\.?(.*)$/.exec(name) ?? [];
+  if (map === "rules") return `rule ${Number(key) + 1}`;
+  if (map) return `${ENTRIES.get(map) ?? term(map).replace(/s$/, "")} ${key}${rest ? `, ${term(rest)}` : ""}`;
+  return (FIELDS.get(name) ?? words(name).replaceAll(".", " "))
     .replace(/\b(api|mac|mtu|v?lan|san|ww[pn]?n|ip|lun|chap)(?=s?\b)/g, (acronym) => acronym.toUpperCase())
-    .replace(/^uplinks\[(.*)]$/, "uplink of $1")
-    .replace(/^rules\[(\d+)]$/, (_, index) => `rule ${Number(index) + 1}`)
     .replace("qos", "QoS");
 }

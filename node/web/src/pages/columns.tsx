@@ -23,7 +23,8 @@ import {
   spareCondition,
   uplinkCondition,
 } from "../model/health";
-import { type Adapter, all, get, isVnic, profileOf, profilesOn, rates, statusOf, usedBy } from "../model/store";
+import { usedBy } from "../model/references";
+import { type Adapter, all, get, isVnic, profileOf, profilesOn, rates, statusOf } from "../model/store";
 import { bandwidthColumn, linkColumn, stateColumn } from "../ui/cells";
 import { Badge, Home, Refs } from "../ui/parts";
 import { busier, Rate } from "../ui/Rate";
@@ -35,7 +36,7 @@ function adapterCounts({ vnics, vhbas }: Profile | Template): string {
 }
 
 function users({ name }: { name: string }): string {
-  return String(usedBy.value.get(name)?.length ?? 0);
+  return String(usedBy.value.get(name)?.filter((user) => user !== profileOf(user)).length ?? 0);
 }
 
 function identity(adapter: Adapter): string {

@@ -5,7 +5,8 @@ import { Role } from "@v1/user";
 import type { JSX } from "preact";
 import { call } from "../api/client";
 import { Action } from "../changes/Action";
-import { acknowledge } from "../changes/followups";
+import { acknowledge, advised } from "../changes/followups";
+import { mayReadLogs } from "../log/LogPage";
 import { count, elapsed, sentence, time } from "../model/format";
 import { doubt, faults, problemIndex, problems } from "../model/problems";
 import { cluster } from "../model/store";
@@ -59,6 +60,7 @@ export function ProblemsOf({ name }: { name: string }): JSX.Element {
 function ProblemCard({ problem }: { problem: ClusterProblem }): JSX.Element {
   const { profiles, adapters, occurrences, acknowledgedBy, startTime, worsenTime } = problem;
   const severity = severityOf(problem);
+  const logged = /`twinrail profile logs ([a-z0-9-]+)`/.exec(problem.nextStep)?.[1];
   return (
     <article class={`card report ${severity[0]}`}>
       <div class="inline">
@@ -66,6 +68,14 @@ function ProblemCard({ problem }: { problem: ClusterProblem }): JSX.Element {
         <b class="headline">
           <Message text={problem.text} />
         </b>
+        {logged && mayReadLogs() && (
+          <a class="button" href={`#/log/profiles/${logged}`}>
+            Log
+          </a>
+        )}
+        {advised(problem).map((action) => (
+          <Action key={action.label} {...action} />
+        ))}
         <Action
           kind={ANY_ADMIN}
           label={acknowledgedBy ? "Withdraw acknowledgement" : "Acknowledge"}

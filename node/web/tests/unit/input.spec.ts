@@ -1,11 +1,14 @@
 import { expect, test } from "@playwright/test";
-import { bandwidth, bytes, integer, keyValues, seconds, vlan } from "../../src/forms/notations";
+import { accessRules, bandwidth, bytes, integer, keyValues, seconds, vlan } from "../../src/forms/notations";
+import { mbps } from "../../src/model/format";
 import { matcher } from "../../src/model/matching";
+import { term } from "../../src/model/wording";
 
 test("quantities are read as people type them, and survive being shown", () => {
   for (const [notation, value, ...texts] of [
     [bandwidth, 2500, "2500", "2.5Gbps", "2.5 Gb/s", "2500\u00a0Mbit/s", "2.5g"],
     [bytes, "1610612736", "1.5 GiB", "1536M"],
+    [bytes, "1181118464", "1.1 GiB", "1.1g"],
     [seconds, "5400s", "90 min", "1.5h"],
     [vlan, { trunk: { vlans: [10, 20] } }, "Trunk 10 20", "trunk=10+20"],
     [keyValues, { rack: "r1", room: "a" }, "rack = r1, room: a,"],
@@ -15,6 +18,24 @@ test("quantities are read as people type them, and survive being shown", () => {
   for (const text of ["2 GB/s", "1,5 Gb/s", "0.5", "-1", "1e3", "5 constructor", "9999999999"]) {
     for (const notation of [bandwidth, integer]) expect(() => notation.parse(text), text).toThrow();
   }
+});
+
+test("a rule keeps its list of ports, and knows its line", () => {
+  const text = "allow in tcp port 80, 443\r\n\nallow in icmp, allow out; deny in";
+  expect(accessRules.parse(text)).toEqual(["allow in tcp port 80, 443", "allow in icmp", "allow out", "deny in"]);
+  expect([0, 1, 3].map((index) => accessRules.lineOf?.(text, index))).toEqual([1, 3, 3]);
+});
+
+test("a plan has words for its fields, and does not round a setting", () => {
+  const fields = ["after[shop-1]", "spare_labels[rack]", "rules[0]", "vhba_chap[50:01].user", "target_chap.user"];
+  expect(fields.map(term)).toEqual([
+    "starts after shop-1",
+    "spare label rack",
+    "rule 1",
+    "CHAP of 50:01, user",
+    "target CHAP user",
+  ]);
+  expect([1234, 1225, 25_000].map(mbps)).toEqual(["1.234\u00a0Gb/s", "1.225\u00a0Gb/s", "25\u00a0Gb/s"]);
 });
 
 test("addresses are found in any notation", () => {
