@@ -23,6 +23,8 @@ fn main() -> Result<(), Box<dyn Error>> {
     prost.enable_type_names();
     // It is large and usually absent.
     prost.boxed(".twinrail.v1.Device.traffic");
+    // Its requests differ greatly in size.
+    prost.boxed(".twinrail.v1.ConfigurationChange.change");
     // The agent stores it.
     prost.type_attribute(
         ".twinrail.internal.v1.HeldAdapter",

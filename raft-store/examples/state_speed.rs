@@ -37,8 +37,15 @@ struct Bench {
 impl Bench {
     fn apply(&mut self, operation: Operation) -> Applied {
         self.revision += 1;
-        let command =
-            Command { request_id: None, at: self.revision, actor: "bench".to_owned(), intent: 0, rules: 0, operation };
+        let command = Command {
+            request_id: None,
+            at: self.revision,
+            actor: "bench".to_owned(),
+            intent: 0,
+            rules: 0,
+            operation,
+            premise: None,
+        };
         self.state.apply(Revision(self.revision), &command).expect("accepted")
     }
 

@@ -65,8 +65,15 @@ fn open(disk: Arc<SledDisk>) -> anyhow::Result<Store> {
 fn proposal(number: u64) -> Proposal {
     let name = Name::new(format!("profile-{number}")).expect("a valid name");
     let operation = Operation::CreateProfile { name, spec: ProfileSpec::default() };
-    let command =
-        Command { request_id: None, intent: number, at: number, actor: "speed".to_owned(), rules: 0, operation };
+    let command = Command {
+        request_id: None,
+        intent: number,
+        at: number,
+        actor: "speed".to_owned(),
+        rules: 0,
+        operation,
+        premise: None,
+    };
     Proposal::new(command).expect("a command that can be encoded")
 }
 

@@ -69,7 +69,15 @@ mod tests {
     #[test]
     fn what_travels_is_what_was_proposed() {
         let operation = Operation::Found { cluster: "prod".to_owned() };
-        let command = Command { request_id: None, intent: 7, at: 8, actor: "somebody".to_owned(), rules: 0, operation };
+        let command = Command {
+            request_id: None,
+            intent: 7,
+            at: 8,
+            actor: "somebody".to_owned(),
+            rules: 0,
+            operation,
+            premise: None,
+        };
         let proposal = Proposal::new(command.clone()).unwrap();
         let wire = packed::encode(&proposal).unwrap();
         // A MessagePack binary with one byte of length: nothing is encoded twice.

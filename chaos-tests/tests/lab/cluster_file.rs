@@ -36,6 +36,8 @@ fn a_cluster_founded_anew_gets_all_that_was_exported() -> Result<()> {
         let cli = lab.start_cluster()?;
         cli.run_all(LIFE)?;
         let (exported, profiles) = (cli.run("export")?, identities(&cli)?);
+        // The first run records the file's resources.
+        apply(lab, &cli, &exported, "")?;
         unchanged(lab, &cli, &exported)?;
         a_lost_profile_is_back_with_its_identities(lab, &cli, &exported)?;
         commands_can_be_repeated(&cli)?;
@@ -92,9 +94,9 @@ fn a_portal_may_be_a_host_name(lab: &Lab, cli: &Cli) -> Result<()> {
     cli.must_fail("san update array --port iscsi://array.invalid/iqn.a", "name").map(drop)
 }
 
-/// Two files that are wrong: of one that can be known before, of the other only when its pool is there.
+/// The client refuses the first file, and the directors refuse the second.
 #[test]
-fn a_file_that_is_wrong_changes_nothing_or_goes_on_when_it_is_right() -> Result<()> {
+fn a_file_that_is_wrong_changes_nothing() -> Result<()> {
     in_lab(Layout::one_director(0), |lab| {
         let cli = lab.start_cluster()?;
         let file = |vnic: &str| {
@@ -108,9 +110,10 @@ fn a_file_that_is_wrong_changes_nothing_or_goes_on_when_it_is_right() -> Result<
         ensure!(cli.run("lan list")?.trim() == "none", "a file that is wrong created something");
 
         let told = apply(lab, &cli, &file("mac_pool = \"names\""), "").err().context("that pool has no MACs")?;
-        ensure!(format!("{told:#}").contains("not done: template web"), "{told:#}");
+        ensure!(format!("{told:#}").contains("nothing was changed"), "{told:#}");
+        ensure!(cli.run("lan list")?.trim() == "none", "a part of the file was applied");
         let done = apply(lab, &cli, &file("mac_pool = \"macs\""), "")?;
-        ensure!(done.contains("unchanged  lan prod") && done.contains("created    template web"), "{done}");
+        ensure!(done.contains("created    lan prod") && done.contains("created    template web"), "{done}");
         a_portal_may_be_a_host_name(lab, &cli)
     })
 }

@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 
 use twinrail_proto::domain::{MoveProblem, Name, Profile};
 
-use super::fleet::replace;
 use super::host::{Leniency, server_of};
 use super::matching::Group;
 use super::{Decision, Fleet, Wait, is_protected};
@@ -76,7 +75,7 @@ impl<'a> Fleet<'a> {
         server: &Name,
         obstacle: impl Fn(&Profile) -> Option<MoveProblem>,
     ) -> Vec<(&'a Profile, MoveProblem)> {
-        let problem = |Decision { profile, target }| Some((profile, target.err().or_else(|| obstacle(profile))?));
+        let problem = |Decision { profile, target, .. }| Some((profile, target.err().or_else(|| obstacle(profile))?));
         self.cover(self.movable_on(server))
             .into_iter()
             .filter_map(problem)
@@ -89,7 +88,7 @@ impl<'a> Fleet<'a> {
         if profiles.is_empty() {
             return Vec::new();
         }
-        let mut takeover = replace(&self.spares, vec![profiles.clone()], &[]);
+        let mut takeover = self.replace(&self.spares, vec![profiles.clone()], &[]);
         if profiles.iter().any(|profile| !profile.service_state.failed_on.is_empty()) {
             let without_last_resort = self.spares.clone().with(Leniency::Bandwidth).place(vec![profiles], &[]);
             for stay in without_last_resort.into_iter().filter(|decision| decision.target.is_err()) {

@@ -5,9 +5,10 @@ use std::sync::Arc;
 
 use twinrail_proto::domain::{BindingPhase, MoveProblem, Name, OnServerLoss, Priority, Profile, Server};
 
-use super::host::{Agents, Host, Leniency, Policies, server_of};
+use super::host::{Agents, Host, Leniency, Misfit, Policies, priority_of, server_of};
 use super::matching::Group;
-use super::reserve::{Decision, NO_SPARE, Reserve, priority_of};
+use super::preemption::Needs;
+use super::reserve::{Decision, NO_SPARE, Reserve};
 use super::{Report, Verdict};
 
 /// Names of `twinrail.v1.Reason`.
@@ -20,6 +21,8 @@ pub const TOO_MANY_SERVERS_LOST: &str = "REASON_TOO_MANY_SERVERS_LOST";
 pub struct Fleet<'a> {
     pub(super) hosts: BTreeMap<&'a Name, Host<'a>>,
     pub(super) spares: Reserve<'a>,
+    /// Set if a takeover may preempt profiles.
+    needs: Option<Arc<Needs<'a>>>,
 }
 
 /// Whether the profile is deployed and asks for a spare.
@@ -41,19 +44,24 @@ impl<'a> Fleet<'a> {
             server,
             offer: agents.get(&server.name),
             occupants: Vec::new(),
+            planned: Vec::new(),
+            preempted: Vec::new(),
             reservable: reservable(&server.name),
             policies: policies.clone(),
             leniency: Leniency::Strict,
         };
         let mut hosts: BTreeMap<&Name, Host<'a>> = servers.map(|it| (&it.name, host(it))).collect();
-        for profile in profiles {
+        let mut needs = Needs::default();
+        for profile in profiles.filter(|profile| profile.binding.is_some()) {
+            needs.add(profile);
             for server in profile.binding.iter().flat_map(|it| [Some(&it.server), it.target()]).flatten() {
                 hosts.entry(server).and_modify(|it| it.occupants.push(profile));
             }
         }
         let dedicated = hosts.values().filter(|host| host.server.spare).cloned().collect();
         let shared = hosts.values().filter(|host| host.server.shared_spare).cloned().collect();
-        Self { spares: Reserve { dedicated, shared }, hosts }
+        let needs = policies.allows_preemption.then(|| Arc::new(needs));
+        Self { spares: Reserve { dedicated, shared, needs: None }, hosts, needs }
     }
 
     /// Decides for each protected profile of the `lost` servers. The `silent` servers may be lost next: servers that
@@ -67,11 +75,11 @@ impl<'a> Fleet<'a> {
                     decisions.extend(profiles.iter().filter_map(|profile| self.continue_move(profile)));
                     profiles.retain(|profile| self.continue_move(profile).is_none());
                     urgent.push(profiles);
-                    let stay = |(profile, problem)| Decision { profile, target: Err(problem) };
+                    let stay = |(profile, problem)| Decision::new(profile, Err(problem));
                     decisions.extend(self.in_maintenance_on(server).map(stay));
                 }
                 Verdict::TooMany { vanished, running } => {
-                    let stay = |profile| Decision { profile, target: Err(too_many(vanished, running)) };
+                    let stay = |profile| Decision::new(profile, Err(too_many(vanished, running)));
                     decisions.extend(self.protected_on(server).into_iter().map(stay));
                 }
                 Verdict::Unconfirmed => {}
@@ -82,7 +90,7 @@ impl<'a> Fleet<'a> {
         for host in &mut spares.shared {
             host.offer.take_if(|_| lost.contains_key(&host.server.name) || silent.contains(&host.server.name));
         }
-        decisions.extend(replace(&spares, urgent, &expected.collect::<Vec<_>>()));
+        decisions.extend(self.replace(&spares, urgent, &expected.collect::<Vec<_>>()));
         decisions
     }
 
@@ -93,7 +101,7 @@ impl<'a> Fleet<'a> {
             let mut host = host.clone();
             return profiles.iter().map(|it| place_on(&mut host, it)).collect();
         }
-        let moving = |&profile| Some(Decision { profile, target: Ok(self.running_target(profile)?) });
+        let moving = |&profile| Some(Decision::new(profile, Ok(self.running_target(profile)?)));
         let others = profiles.iter().copied().filter(|it| self.running_target(it).is_none());
         profiles.iter().filter_map(moving).chain(self.spares.clone().place(vec![others.collect()], &[])).collect()
     }
@@ -121,7 +129,7 @@ impl<'a> Fleet<'a> {
 
     /// The shared spare for a profile that is deployed without a server.
     pub fn first_server(&self, profile: &'a Profile) -> Result<&'a Name, MoveProblem> {
-        let spares = Reserve { dedicated: Vec::new(), shared: self.spares.shared.clone() };
+        let spares = Reserve { shared: self.spares.shared.clone(), ..Reserve::default() };
         spares.place(vec![vec![profile]], &[]).remove(0).target
     }
 
@@ -129,6 +137,23 @@ impl<'a> Fleet<'a> {
     pub fn refusal(&self, profile: &'a Profile, server: &Name) -> Option<MoveProblem> {
         let misfit = self.hosts.get(server)?.check_needs(profile).err()?;
         Some(problem(misfit.reason(), format!("server {server} {misfit}{}", misfit.advice())))
+    }
+
+    /// Why the moves that an earlier plan has given to spares do not all fit any more. Files may differ on purpose by now.
+    pub fn recheck(&self, moves: impl Iterator<Item = (&'a Profile, &'a Name)>) -> Option<MoveProblem> {
+        let mut hosts = BTreeMap::new();
+        for (profile, server) in moves.filter(|(profile, server)| server_of(profile) != Some(server)) {
+            let Some(found) = self.hosts.get(server) else { continue };
+            let host = hosts.entry(server).or_insert_with(|| found.clone());
+            match host.check_by_role(profile) {
+                Ok(()) | Err(Misfit::Differs(_)) => host.occupants.retain(|other| other.name != profile.name),
+                Err(misfit) => {
+                    return Some(problem(NO_SPARE, format!("profile {} cannot move: {server} {misfit}", profile.name)));
+                }
+            }
+            host.occupants.push(profile);
+        }
+        None
     }
 
     /// Set if the profile's server lacks the memory for it. An operator may choose such a server.
@@ -166,7 +191,7 @@ impl<'a> Fleet<'a> {
     /// A move may wait for ever for the disks of a hung server. The takeover replaces it, and keeps a target that fits.
     fn continue_move(&self, profile: &'a Profile) -> Option<Decision<'a>> {
         let target = self.running_target(profile)?;
-        self.hosts[target].check(profile).is_ok().then_some(Decision { profile, target: Ok(target) })
+        self.hosts[target].check(profile).is_ok().then_some(Decision::new(profile, Ok(target)))
     }
 
     /// The target of the profile's move, if that server is running. The target of a live move does not count, because
@@ -175,25 +200,35 @@ impl<'a> Fleet<'a> {
         let target = profile.binding.as_ref().filter(|it| it.prepared.is_none())?.target()?;
         self.hosts.get(target)?.offer.map(|_| target)
     }
-}
 
-/// Prefers spares on which the guarantees fit and the application has not failed, unless that leaves more profiles, or
-/// more important ones, without a server.
-pub(super) fn replace<'a>(spares: &Reserve<'a>, urgent: Vec<Group<'a>>, expected: &[Group<'a>]) -> Vec<Decision<'a>> {
-    let mut rest = spares.clone();
-    let mut left = urgent.clone();
-    let mut preferred = rest.fill_dedicated(&mut left, expected);
-    preferred.extend(rest.with(Leniency::Bandwidth).place(left, expected));
-    if preferred.iter().all(|decision| decision.target.is_ok()) {
-        return preferred;
+    /// Prefers spares on which the guarantees fit and the application has not failed, unless that leaves more profiles, or
+    /// more important ones, without a server. The same goes for stopping no other profile.
+    pub(super) fn replace(
+        &self,
+        spares: &Reserve<'a>,
+        urgent: Vec<Group<'a>>,
+        expected: &[Group<'a>],
+    ) -> Vec<Decision<'a>> {
+        let mut rest = spares.clone();
+        let mut left = urgent.clone();
+        let mut preferred = rest.fill_dedicated(&mut left, expected);
+        preferred.extend(rest.with(Leniency::Bandwidth).place(left, expected));
+        if preferred.iter().all(|decision| decision.target.is_ok()) {
+            return preferred;
+        }
+        let plan = |leniency| spares.clone().with(leniency).place(urgent.clone(), expected);
+        let staying = |plan: &Vec<Decision<'a>>| {
+            let profiles = || plan.iter().filter(|decision| decision.target.is_err()).map(|decision| decision.profile);
+            Priority::ALL.map(|priority| profiles().filter(|profile| priority_of(profile) == priority).count())
+        };
+        let plans = [preferred, plan(Leniency::Bandwidth), plan(Leniency::LastResort)];
+        let best = plans.into_iter().min_by_key(staying).expect("there are three plans");
+        if self.needs.is_none() || best.iter().all(|decision| decision.target.is_ok()) {
+            return best;
+        }
+        let preempting = Reserve { needs: self.needs.clone(), ..spares.clone() }.with(Leniency::LastResort);
+        std::cmp::min_by_key(best, preempting.place(urgent, expected), staying)
     }
-    let plan = |leniency| spares.clone().with(leniency).place(urgent.clone(), expected);
-    let staying = |plan: &Vec<Decision<'a>>| {
-        let profiles = || plan.iter().filter(|decision| decision.target.is_err()).map(|decision| decision.profile);
-        Priority::ALL.map(|priority| profiles().filter(|profile| priority_of(profile) == priority).count())
-    };
-    let plans = [preferred, plan(Leniency::Bandwidth), plan(Leniency::LastResort)];
-    plans.into_iter().min_by_key(staying).expect("there are three plans")
 }
 
 fn place_on<'a>(host: &mut Host<'a>, profile: &'a Profile) -> Decision<'a> {
@@ -202,7 +237,7 @@ fn place_on<'a>(host: &mut Host<'a>, profile: &'a Profile) -> Decision<'a> {
     if target.is_ok() && host.occupants.iter().all(|it| it.name != profile.name) {
         host.occupants.push(profile);
     }
-    Decision { profile, target }
+    Decision::new(profile, target)
 }
 
 fn too_many(vanished: usize, running: usize) -> MoveProblem {

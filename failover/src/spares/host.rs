@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use twinrail_proto::domain::{CopiedAddresses, Digests, Memory, Name, Profile, Server};
+use twinrail_proto::domain::{CopiedAddresses, Digests, Memory, Name, Priority, Profile, Server};
 
 /// The servers that are running and have an attached agent.
 pub type Agents = BTreeMap<Name, Offer>;
@@ -154,6 +154,10 @@ pub(super) struct Host<'a> {
     /// `None`: the server is not in [`Agents`].
     pub offer: Option<&'a Offer>,
     pub occupants: Vec<&'a Profile>,
+    /// Those of the occupants that a plan has put here one by one, each with whether it waits for `preempted`.
+    pub planned: Vec<(&'a Profile, bool)>,
+    /// The former occupants that a plan undeploys.
+    pub preempted: Vec<&'a Profile>,
     /// The bandwidth that one rail has for guarantees, in Mb/s. `None`: all guarantees are admitted.
     pub reservable: Option<u64>,
     pub policies: Arc<Policies<'a>>,
@@ -168,6 +172,8 @@ pub struct Policies<'a> {
     /// The LANs that restrict the traffic of all their vNICs.
     pub restricted_lans: BTreeSet<&'a Name>,
     pub copies: CopiedAddresses,
+    /// All directors know the step with which a profile makes room.
+    pub allows_preemption: bool,
 }
 
 /// Which conditions are waived, so that a profile gets a server at all. Each level includes the ones before it.
@@ -282,6 +288,21 @@ impl<'a> Host<'a> {
         Ok(())
     }
 
+    pub fn check_by_role(&self, profile: &'a Profile) -> Result<(), Misfit<'a>> {
+        if self.server.shared_spare { self.check_as_shared(profile) } else { self.check_as_spare(profile) }
+    }
+
+    pub fn plan(&mut self, profile: &'a Profile) {
+        self.occupants.push(profile);
+        self.planned.push((profile, !self.preempted.is_empty()));
+    }
+
+    /// Takes back what was planned.
+    pub fn unplan(&mut self) -> Vec<&'a Profile> {
+        self.occupants.truncate(self.occupants.len() - self.planned.len());
+        self.planned.drain(..).map(|(profile, _)| profile).collect()
+    }
+
     /// The conditions for any server that the cluster chooses, and not an operator.
     fn check_as_choice(&self, profile: &'a Profile) -> Result<(), Misfit<'a>> {
         if self.server.maintenance {
@@ -387,4 +408,8 @@ fn names(profile: &Profile) -> [&Name; 2] {
 fn devices(profile: &Profile) -> impl Iterator<Item = Name> {
     let former = profile.vnics.values().filter_map(|it| profile.binding.as_ref()?.renamed.adapters.get(&it.id));
     profile.devices().chain(former.filter(|_| !profile.application.settings.own_network).cloned())
+}
+
+pub(super) fn priority_of(profile: &Profile) -> Priority {
+    profile.application.settings.priority
 }

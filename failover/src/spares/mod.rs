@@ -15,6 +15,7 @@ mod coverage;
 mod fleet;
 mod host;
 mod matching;
+mod preemption;
 mod reserve;
 #[cfg(test)]
 mod tests;
@@ -23,6 +24,7 @@ mod watch;
 pub use coverage::{Coverage, Uncovered};
 pub use fleet::{Fleet, TOO_MANY_SERVERS_LOST, is_protected};
 pub use host::{Agents, Defined, Offer, Policies};
+pub use preemption::is_going;
 pub use reserve::{Decision, FILES_DIFFER, NO_SPARE};
 pub use watch::{HUNG_AFTER, LONG_GRACE, Loss, Report, Signs, Verdict, Wait, Watch};
 

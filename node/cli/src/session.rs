@@ -41,6 +41,7 @@ macro_rules! clients {
 
 clients! {
     cluster: cluster_service_client::ClusterServiceClient;
+    configuration: configuration_service_client::ConfigurationServiceClient;
     directors: director_service_client::DirectorServiceClient;
     servers: server_service_client::ServerServiceClient;
     lans: lan_service_client::LanServiceClient;
@@ -240,8 +241,11 @@ fn actor() -> String {
         ["SUDO_USER", "USER", "LOGNAME"].iter().find_map(|name| std::env::var(name).ok().filter(|it| !it.is_empty()));
     // A service manager may set none of these variables.
     let uid = || std::fs::metadata("/proc/self").map_or_else(|_| "somebody".to_owned(), |it| user_name(it.uid()));
-    let host = std::fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_default();
-    format!("cli:{}@{}", user.unwrap_or_else(uid), host.trim())
+    format!("cli:{}@{}", user.unwrap_or_else(uid), host_name())
+}
+
+pub fn host_name() -> String {
+    std::fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_default().trim().to_owned()
 }
 
 /// Reads all pages of a list: `list_all!(session, pools.list_pools(ListPoolsRequest { stale_ok }), pools)`.

@@ -114,13 +114,20 @@ pub fn format_bytes(bytes: u64) -> String {
     }
 }
 
-/// `512`, `64KiB`, `10GiB`.
+/// `512`, `64KiB`, `1.1 GiB`. A fraction is rounded up to whole blocks of 4 KiB.
 pub fn parse_bytes(text: &str) -> Result<u64, String> {
-    let wrong = || format!("{text:?} is not a size; use a whole number of bytes, KiB, MiB, GiB or TiB, such as 10GiB");
-    let split = text.find(|c: char| !c.is_ascii_digit()).unwrap_or(text.len());
+    let wrong = || format!("{text:?} is not a size; use a number of bytes, KiB, MiB, GiB or TiB, such as 10GiB");
+    let split = text.find(|c: char| !c.is_ascii_digit() && c != '.').unwrap_or(text.len());
     let (number, unit) = text.split_at(split);
     let shift = UNITS.into_iter().find(|(name, _)| *name == unit.trim()).ok_or_else(wrong)?.1;
-    number.parse::<u64>().ok().and_then(|it| it.checked_mul(1 << shift)).ok_or_else(wrong)
+    let bytes = match number.contains('.') {
+        true => number
+            .parse::<f64>()
+            .ok()
+            .and_then(|it| ((it * (1u64 << shift) as f64) as u64).checked_next_multiple_of(4096)),
+        false => number.parse::<u64>().ok().and_then(|it| it.checked_mul(1 << shift)),
+    };
+    bytes.ok_or_else(wrong)
 }
 
 pub fn span(duration: Option<&prost_types::Duration>) -> Option<Duration> {
@@ -172,10 +179,17 @@ mod tests {
 
     #[test]
     fn sizes_are_read_as_people_write_them() {
-        for (text, size) in [("0", 0), ("512", 512), ("64KiB", 64 << 10), ("10GiB", 10 << 30), ("3 TiB", 3 << 40)] {
+        for (text, size) in [
+            ("0", 0),
+            ("512", 512),
+            ("64KiB", 64 << 10),
+            ("10GiB", 10 << 30),
+            ("3 TiB", 3 << 40),
+            ("1.1 GiB", 1_181_118_464),
+        ] {
             assert_eq!(parse_bytes(text), Ok(size));
         }
-        for bad in ["", "GiB", "10GB", "-1", "1.5GiB", "99999999999999999999", "99999999TiB"] {
+        for bad in ["", "GiB", "10GB", "-1", "1.5.GiB", "99999999999999999999", "99999999TiB"] {
             assert!(parse_bytes(bad).is_err(), "{bad}");
         }
         for (size, text) in [(0, "0"), (513, "513"), (10 << 30, "10 GiB"), ((3 << 20) / 2, "1.5 MiB")] {

@@ -7,7 +7,7 @@ use twinrail_failover::spares::{Agents, Coverage, Fleet, Policies, Wait};
 use twinrail_proto::domain::{
     Binding, CopiedAddresses, Director, Lan, MoveProblem, Name, Profile, Resource, ResourceKind, Server,
 };
-use twinrail_raft_store::state::{Event, Link, State, Versioned, reservable};
+use twinrail_raft_store::state::{Event, Link, State, Versioned, Vocabulary, reservable};
 
 use crate::Quorum;
 
@@ -80,6 +80,7 @@ impl<'a> Outline<'a> {
         let policies = Policies {
             guarantees: guarantees.collect(),
             restricted_lans: restricted.map(|(name, _)| *name).collect(),
+            allows_preemption: self.state.level() >= Vocabulary::RELEASE_0_6,
             copies: CopiedAddresses::among(self.profiles.values().copied()),
         };
         let reservable = |server: &Name| self.state.link_speed(&Link::ServerRail(server.clone())).map(reservable);

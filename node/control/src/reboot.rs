@@ -87,7 +87,7 @@ fn plan(state: &State, outline: &Outline<'_>, agents: &Agents, position: Positio
     }
     let is_shared = |name: &Name| state.servers().get(name).is_some_and(|stored| stored.value.shared_spare);
     let decide = |agents: &Agents| -> Evacuation {
-        let fate = |Decision { profile, target }: Decision<'_>| {
+        let fate = |Decision { profile, target, .. }: Decision<'_>| {
             let moves = |to: &Name| Fate::Moves { to: to.clone(), returns: !is_shared(server) || !is_shared(to) };
             (profile.name.clone(), target.map_or_else(|problem| Fate::Stuck(problem.text), moves))
         };

@@ -36,7 +36,8 @@ pub fn doomed(
     let forecast =
         what_if(state, world, quorum, agents, Machines { directors: leaving.clone(), ..Machines::default() });
     let has_quorum = forecast.quorum.exists();
-    let stopping = forecast.profiles.iter().filter(|entry| entry.fate == Fate::Stops).map(|entry| entry.profile);
+    let stopping = forecast.profiles.iter().filter(|entry| entry.fate == Fate::Stops && !entry.involves_preemption());
+    let stopping = stopping.map(|entry| entry.profile);
     let is_doomed =
         |profile: &&Profile| !profile.vhbas.is_empty() && (powers_off || !has_quorum && permit::is_needed(profile));
     stopping.filter(is_doomed).map(|profile| profile.name.clone()).collect()
@@ -70,7 +71,9 @@ pub fn handovers(state: &State, scene: Scene<'_>, servers: &BTreeSet<Name>) -> V
         })
     };
     let forecast = state.cluster_stop().is_none().then(|| what_if(state, world, quorum, running, leaving));
-    forecast.into_iter().flat_map(|forecast| forecast.profiles).filter_map(hand_over).collect()
+    // A reboot is no reason to undeploy another profile.
+    let entries = forecast.into_iter().flat_map(|forecast| forecast.profiles);
+    entries.filter(|entry| !entry.involves_preemption()).filter_map(hand_over).collect()
 }
 
 /// Whether the profile has just come from another server that shut down, and is still off.

@@ -6,7 +6,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use twinrail_failover::spares::{Agents, Decision, Fleet, Offer, Policies, Report, Signs, Watch, agree, is_protected};
+use twinrail_failover::spares::{
+    Agents, Decision, Fleet, Offer, Policies, Report, Signs, Watch, agree, is_going, is_protected,
+};
 use twinrail_failover::{Moment, permit};
 use twinrail_proto::domain::{AdapterId, MoveProblem, MoveState, Name, Profile, ProfileMove, Revision};
 use twinrail_raft_store::state::{MoveStep, Operation, State};
@@ -240,9 +242,14 @@ impl Spares {
 }
 
 impl LostServers {
-    /// The operations to commit. A profile that stays is recorded once for each loss and reason.
+    /// The operations to commit. A profile that stays is recorded once for each loss and reason. One that needs the room of
+    /// others moves with a later plan, when they have left.
     pub fn operations(&self, state: &State, agents: &Agents) -> Vec<Operation> {
-        let operation = |Decision { profile, target }: Decision<'_>| {
+        let advance = |profile: &Profile, step| {
+            let if_match = Some(state.profiles().get(&profile.name)?.modified);
+            Some(Operation::AdvanceMove { profile: profile.name.clone(), step, if_match })
+        };
+        let operation = |Decision { profile, target, .. }: Decision<'_>| {
             let silent_ms = self.lost.get(&profile.binding.as_ref()?.server)?.silent.as_millis() as u64;
             let step = match target {
                 Ok(spare) => MoveStep::Replace { spare: spare.clone(), silent_ms },
@@ -252,10 +259,14 @@ impl LostServers {
                 }
                 Err(problem) => MoveStep::Stay { problem, silent_ms },
             };
-            let if_match = Some(state.profiles().get(&profile.name)?.modified);
-            Some(Operation::AdvanceMove { profile: profile.name.clone(), step, if_match })
+            advance(profile, step)
         };
-        fleet(state, agents).decide(&self.lost, &self.silent).into_iter().filter_map(operation).collect()
+        let decisions = fleet(state, agents).decide(&self.lost, &self.silent);
+        let victims = victims(&decisions).into_values().filter(|(victim, _)| !is_going(victim));
+        let make_room =
+            victims.filter_map(|(victim, by)| advance(victim, MoveStep::MakeRoom { needed_by: by.clone() }));
+        let ready = decisions.into_iter().filter(|decision| decision.preempts.is_empty());
+        ready.filter_map(operation).chain(make_room).collect()
     }
 
     /// The number of protected profiles that cannot leave their lost servers.
@@ -267,6 +278,15 @@ impl LostServers {
         let record = stay_of(profile).filter(|it| self.outdated.get(&profile.name) != Some(it));
         record.and_then(|it| it.problem.as_ref()).is_some_and(|it| it.reason == problem.reason)
     }
+}
+
+/// The preempted profiles by name, each with the first profile that needs its room.
+pub(crate) fn victims<'a>(decisions: &[Decision<'a>]) -> BTreeMap<&'a Name, (&'a Profile, &'a Name)> {
+    let mut victims = BTreeMap::new();
+    for Decision { profile, preempts, .. } in decisions {
+        preempts.iter().for_each(|victim| _ = victims.entry(&victim.name).or_insert((*victim, &profile.name)));
+    }
+    victims
 }
 
 /// The profile's last move record, if it says that the profile stayed on its present server after a loss.

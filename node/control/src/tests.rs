@@ -43,7 +43,8 @@ pub fn paths(directors: &[(&str, bool)], last_heard_ms: u64) -> Vec<Path> {
 }
 
 pub fn apply(state: &mut State, operation: Operation) -> Vec<state::Event> {
-    let command = Command { request_id: None, at: 1, actor: "test".to_owned(), intent: 0, rules: 0, operation };
+    let command =
+        Command { request_id: None, at: 1, actor: "test".to_owned(), intent: 0, rules: 0, operation, premise: None };
     state.apply(Revision(state.revision().0 + 1), &command).unwrap().events
 }
 

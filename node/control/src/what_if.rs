@@ -5,9 +5,12 @@ use std::time::Duration;
 
 use twinrail_failover::spares::{Agents, Loss, Report, Verdict, is_protected};
 use twinrail_failover::{Health, placement};
-use twinrail_proto::domain::{Adapter, AdapterId, BindingPhase, Director, MoveProblem, MoveState, Name, Profile};
+use twinrail_proto::domain::{
+    Adapter, AdapterId, BindingPhase, Director, MoveProblem, MoveState, Name, Profile, ProfileMove,
+};
 use twinrail_raft_store::state::State;
 
+use crate::spares::victims;
 use crate::{Quorum, World, fleet};
 
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -32,6 +35,13 @@ pub struct ProfileForecast<'a> {
     pub problem: Option<MoveProblem>,
     /// The number of its adapters whose home is lost.
     pub failovers: usize,
+}
+
+impl ProfileForecast<'_> {
+    /// Whether it is stopped to make room, or needs that room.
+    pub fn involves_preemption(&self) -> bool {
+        self.problem.as_ref().is_some_and(|problem| problem.reason == ProfileMove::PREEMPTED)
+    }
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -66,7 +76,7 @@ pub fn what_if<'a>(
     let scene = Scene {
         state,
         stranded: stranded(state, &world),
-        spares: spares(state, &agents, &lost, verdict),
+        takeover: Takeover::plan(state, &agents, &lost, verdict),
         quorum: quorum.without(&lost.directors),
         world,
         agents,
@@ -84,22 +94,38 @@ pub(crate) fn stranded(state: &State, world: &World) -> BTreeSet<AdapterId> {
     world.view(state, |view| failed.flat_map(|(name, _)| placement::on_director_lost(view, name).stranded).collect())
 }
 
-fn spares(
-    state: &State,
-    agents: &Agents,
-    lost: &Machines,
-    verdict: Verdict,
-) -> BTreeMap<Name, Result<Name, MoveProblem>> {
-    let loss = Loss { verdict, silent: Duration::ZERO, was_heard: true };
-    let silent: BTreeSet<Name> =
-        state.servers().keys().filter(|server| !agents.contains_key(*server)).cloned().collect();
-    // The takeover of a server that has just fallen silent is still to come, and needs room too.
-    let is_undecided = |server: &&Name| state.profiles_on(server).all(|profile| refusal(profile).is_none());
-    let earlier =
-        silent.iter().filter(is_undecided).map(|server| (server.clone(), Loss { verdict: Verdict::Lost, ..loss }));
-    let report: Report = earlier.chain(lost.servers.iter().map(|server| (server.clone(), loss))).collect();
-    let decisions = fleet(state, agents).decide(&report, &silent);
-    decisions.into_iter().map(|decision| (decision.profile.name.clone(), decision.target.cloned())).collect()
+struct Takeover {
+    /// The decision for each protected profile of a lost server.
+    targets: BTreeMap<Name, Result<Name, MoveProblem>>,
+    /// For each profile that needs the room of others: those profiles.
+    preempts: BTreeMap<Name, String>,
+    /// For each of those: the profile that needs its room.
+    victims: BTreeMap<Name, Name>,
+}
+
+impl Takeover {
+    fn plan(state: &State, agents: &Agents, lost: &Machines, verdict: Verdict) -> Self {
+        let loss = Loss { verdict, silent: Duration::ZERO, was_heard: true };
+        let silent: BTreeSet<Name> =
+            state.servers().keys().filter(|server| !agents.contains_key(*server)).cloned().collect();
+        // The takeover of a server that has just fallen silent is still to come, and needs room too.
+        let is_undecided = |server: &&Name| state.profiles_on(server).all(|profile| refusal(profile).is_none());
+        let earlier =
+            silent.iter().filter(is_undecided).map(|server| (server.clone(), Loss { verdict: Verdict::Lost, ..loss }));
+        let report: Report = earlier.chain(lost.servers.iter().map(|server| (server.clone(), loss))).collect();
+        let decisions = fleet(state, agents).decide(&report, &silent);
+        let names =
+            |profiles: &[&Profile]| Vec::from_iter(profiles.iter().map(|profile| profile.name.as_str())).join(", ");
+        let waiting = decisions.iter().filter(|decision| !decision.preempts.is_empty());
+        Self {
+            preempts: waiting.map(|decision| (decision.profile.name.clone(), names(&decision.preempts))).collect(),
+            victims: victims(&decisions).into_iter().map(|(victim, (_, by))| (victim.clone(), by.clone())).collect(),
+            targets: decisions
+                .into_iter()
+                .map(|decision| (decision.profile.name.clone(), decision.target.cloned()))
+                .collect(),
+        }
+    }
 }
 
 /// Why the cluster has left the profile on its lost server.
@@ -115,8 +141,7 @@ struct Scene<'a> {
     agents: Agents,
     lost: Machines,
     stranded: BTreeSet<AdapterId>,
-    /// The decision for each protected profile of a lost server.
-    spares: BTreeMap<Name, Result<Name, MoveProblem>>,
+    takeover: Takeover,
 }
 
 /// A fate with its remark, or the reason why the profile stops.
@@ -141,6 +166,10 @@ impl<'a> Scene<'a> {
     }
 
     fn with_quorum(&self, profile: &Profile) -> Outcome {
+        if let Some(other) = self.takeover.victims.get(&profile.name) {
+            let text = format!("it is undeployed to make room for profile {other}, which has a higher priority");
+            return Err(problem(ProfileMove::PREEMPTED, text));
+        }
         let is_homeless =
             |adapter: &Adapter<'_>| adapter.home.director.is_none() || self.stranded.contains(&adapter.id);
         profile.adapters().find(is_homeless).map_or(Ok((Fate::Continues, None)), |adapter| Err(no_home(&adapter)))
@@ -184,7 +213,11 @@ impl<'a> Scene<'a> {
         let graces = self.directors().filter(|director| self.has_failed(director));
         let longest = graces.map(|director| (self.state.possible_grace_for(director, profile), &director.name)).max();
         Ok(match longest.filter(|(grace, _)| !grace.is_none()) {
-            None => (Fate::Moves(target), None),
+            None => {
+                let victims = self.takeover.preempts.get(&profile.name);
+                let remark = victims.map(|names| format!("it starts once these are undeployed: {names}"));
+                (Fate::Moves(target), remark.map(|text| problem(ProfileMove::PREEMPTED, text)))
+            }
             Some((grace, director)) => {
                 let text = format!(
                     "director {director} may serve it for its quorum grace of {grace}; `twinrail server confirm-off` \
@@ -196,7 +229,7 @@ impl<'a> Scene<'a> {
     }
 
     fn target(&self, profile: &Profile) -> Result<Name, MoveProblem> {
-        if let Some(decision) = self.spares.get(&profile.name) {
+        if let Some(decision) = self.takeover.targets.get(&profile.name) {
             return decision.clone();
         }
         let text = match profile.binding.as_ref().map(|binding| &binding.phase) {

@@ -98,6 +98,7 @@ fn template(reason: Reason) -> Option<&'static str> {
         Maintenance => "To end it, run `twinrail profile update NAME --no-maintenance`.",
         FilesDiffer => "Make the file the same on both servers, or move the profile with `twinrail profile move --to`.",
         NoSpare => "Add or repair a spare server: see `--spare` and `--shared-spare` of `twinrail server update`.",
+        Preempted => "When there is room again, run `twinrail profile deploy NAME`.",
         GuaranteeSuspended => "Lower a guarantee, move a profile, or run `twinrail cluster rebalance`.",
         PoolExhausted => "Before you create more adapters, add a range with `twinrail pool update NAME`.",
         TaskFailed => "Run `twinrail task show NAME` for the possible actions, or `twinrail task dismiss NAME`.",

@@ -1,6 +1,6 @@
 //! The problems of the cluster, its directors and its servers.
 
-use twinrail_proto::domain::{AdminState, DirectorRole, Name, ResourceKey, ResourceKind, SanKind, Severity};
+use twinrail_proto::domain::{AdminState, Binding, DirectorRole, Name, ResourceKey, ResourceKind, SanKind, Severity};
 use twinrail_proto::grpc::convert::resource_name;
 use twinrail_proto::grpc::v1::Reason;
 use twinrail_raft_store::state::{State, Vocabulary};
@@ -117,7 +117,10 @@ pub fn check_servers(state: &State, observed: &Observed, findings: &mut Findings
             Cause::new(Reason::ServerOffline, format!("server {name} does not answer on either rail"))
         };
         if server.value.machine_id.is_some() {
-            findings.add(Severity::Warning, &subject, cause.reason(), &cause.text);
+            let finding = findings.add(Severity::Warning, &subject, cause.reason(), &cause.text);
+            if cause.reason() == Reason::ServerOffline && state.profiles_on(name).next().is_none() {
+                finding.next_step = Some(advice_for_empty_server(state, name));
+            }
         }
         for profile in state.profiles_on(name) {
             let finding = findings.add(Severity::Critical, &subject, cause.reason(), &cause.text).affects(profile);
@@ -128,6 +131,15 @@ pub fn check_servers(state: &State, observed: &Observed, findings: &mut Findings
                 ));
             }
         }
+    }
+}
+
+fn advice_for_empty_server(state: &State, name: &Name) -> String {
+    let bindings = state.profiles().values().filter_map(|profile| profile.value.binding.as_ref());
+    let check = format!("Check the power, the rails and the agent of {name}.");
+    match bindings.flat_map(Binding::origins).any(|origin| origin == name) {
+        true => format!("{check} When it is back, `twinrail server refill {name}` returns its profiles."),
+        false => check,
     }
 }
 

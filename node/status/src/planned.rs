@@ -51,7 +51,8 @@ fn requested_at(state: &State, profile: &Profile) -> Option<UnixMillis> {
 }
 
 fn open_deployment<'s>(state: &'s State, profile: &Profile) -> Option<&'s Task> {
-    let last = state.tasks().values().rfind(|task| task.goal.profile() == Some(&profile.name))?;
+    let mut placements = state.tasks().values().filter(|task| !task.goal.is_for_service());
+    let last = placements.rfind(|task| task.goal.profile() == Some(&profile.name))?;
     (last.is_open() && matches!(last.goal, Goal::Deploy { .. })).then_some(last)
 }
 

@@ -18,6 +18,7 @@ use super::verdict::{activity, status};
 pub(super) fn check(state: &State, observed: &Observed, findings: &mut Findings) {
     for found in state.profiles().values() {
         let profile = &found.value;
+        check_preemption(profile, findings);
         let Some(binding) = &profile.binding else { continue };
         let deployed = Deployed { state, profile, binding, observed };
         deployed.check_settings(findings);
@@ -26,6 +27,17 @@ pub(super) fn check(state: &State, observed: &Observed, findings: &mut Findings)
     }
     observed.lan_faults.iter().for_each(|fault| add_lan_fault(state, fault, findings));
     check_guarantees(state, findings);
+}
+
+/// Nothing deploys such a profile again.
+fn check_preemption(profile: &Profile, findings: &mut Findings) {
+    let record = profile.last_move.as_ref().filter(|record| profile.binding.is_none() && record.is_preemption());
+    if let Some(cause) = record.and_then(|record| record.failure.as_ref()) {
+        let text = format!("profile {} was undeployed: {}", profile.name, cause.text);
+        findings
+            .add(Warning, &resource_name(ResourceKind::Profile, &profile.name), Reason::Preempted, text)
+            .affects(profile);
+    }
 }
 
 /// Finds the outages of a profile that is served without a quorum.

@@ -34,6 +34,9 @@ pub fn summary(goal: &Goal) -> String {
         Goal::Deploy { profile, server } => format!("deploy profile {profile} on server {server}"),
         Goal::Undeploy { profile } => format!("undeploy profile {profile}"),
         Goal::Move { profile, to } => format!("move profile {profile} to server {to}"),
+        Goal::Start { profile } => format!("start profile {profile}"),
+        Goal::Restart { profile } => format!("restart profile {profile}"),
+        Goal::Stop { profile } => format!("stop profile {profile}"),
         Goal::Evacuate { server, to: _ } => format!("evacuate server {server}"),
         Goal::Refill { server } => format!("refill server {server}"),
         Goal::Drain { director } => format!("drain director {director}"),
@@ -52,12 +55,13 @@ pub(super) fn needs_operator(state: &State, task: &Task) -> bool {
 /// The failed tasks whose goals have been reached after all, such as a deployment whose disk was then formatted.
 pub fn reached_late(state: &State, observed: &Observed) -> Vec<Revision> {
     let is_reached = |id, goal: &Goal| match goal {
-        Goal::Deploy { profile, .. } | Goal::Move { profile, .. } => {
-            state.profiles().get(profile).is_some_and(|found| {
-                of_profile(goal, &found.value, report_of(&observed.servers, found), Duration::ZERO)
-                    == Progress::Succeeded
-            })
-        }
+        Goal::Deploy { profile, .. }
+        | Goal::Move { profile, .. }
+        | Goal::Start { profile }
+        | Goal::Restart { profile }
+        | Goal::Stop { profile } => state.profiles().get(profile).is_some_and(|found| {
+            of_profile(goal, &found.value, report_of(&observed.servers, found), Duration::ZERO) == Progress::Succeeded
+        }),
         Goal::Evacuate { .. } | Goal::Refill { .. } => {
             !is_undone(state, goal) && !state.parts_of(id).any(Task::is_open)
         }
@@ -77,7 +81,7 @@ fn is_undone(state: &State, goal: &Goal) -> bool {
             bindings.flat_map(Binding::origins).any(|origin| origin == server)
         }
         // The profiles that have not started have their own problems.
-        Goal::StartCluster => false,
+        Goal::StartCluster | Goal::Start { .. } | Goal::Restart { .. } | Goal::Stop { .. } => false,
         goal => !has_arrived(state, goal),
     }
 }
@@ -100,7 +104,7 @@ pub fn of_profile(goal: &Goal, profile: &Profile, report: Option<&ProfileReport>
         let cause = record.problem.as_ref().map(|problem| write_move_problem(problem).into());
         return Progress::Unfinished(format!("returning to server {}", record.from), cause);
     }
-    if goal.target() != Some(&binding.server) {
+    if !goal.is_for_service() && goal.target() != Some(&binding.server) {
         let waiting =
             if binding.prepared.is_some() { "waiting for the guest to migrate" } else { "preparing to leave" };
         return Progress::Unfinished(activity.unwrap_or(waiting.to_owned()), None);
@@ -135,6 +139,7 @@ pub fn actions(state: &State, id: Revision, task: &Task) -> Vec<TaskAction> {
         return match goal {
             Goal::Roll(_) | Goal::Drain { .. } | Goal::StopCluster => vec![Retry, Dismiss],
             Goal::StartCluster => vec![Dismiss],
+            _ if goal.is_for_service() => vec![Retry, Dismiss],
             _ if has_arrived(state, goal) => vec![Undeploy, Dismiss],
             _ => vec![Retry, Force, Dismiss],
         };

@@ -63,6 +63,8 @@ pub enum AccessRuleError {
     Incomplete,
     #[error("{0:?} is not a port or a range of ports, such as 443 or 8000-8080")]
     Port(String),
+    #[error("each port in a list counts as a rule, and at most {MAX_RULES} are allowed; use a range")]
+    TooManyPorts,
     #[error("a rule names the other end only: use `from` with `in`, and `to` with `out`")]
     OwnEnd,
     #[error("a port needs the protocol tcp, udp or sctp")]
@@ -174,6 +176,39 @@ impl FromStr for AccessRule {
     }
 }
 
+/// What an operator writes as one rule. `port 80,443` stands for one rule for each port.
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+#[serde(try_from = "String")]
+pub struct AccessRules(pub Vec<AccessRule>);
+
+impl FromStr for AccessRules {
+    type Err = AccessRuleError;
+
+    fn from_str(text: &str) -> Result<Self, AccessRuleError> {
+        let text = Vec::from_iter(text.split(',').map(str::trim)).join(",");
+        let mut rules = vec![String::new()];
+        let mut is_port = false;
+        for word in text.split_whitespace() {
+            let choices: Vec<&str> = if is_port { word.split(',').collect() } else { vec![word] };
+            if rules.len() * choices.len() > MAX_RULES {
+                return Err(AccessRuleError::TooManyPorts);
+            }
+            rules = rules.into_iter().flat_map(|rule| std::iter::repeat_n(rule, choices.len())).collect();
+            rules.iter_mut().zip(choices.iter().cycle()).for_each(|(rule, choice)| rule.extend([" ", choice]));
+            is_port = word.eq_ignore_ascii_case("port") || word.eq_ignore_ascii_case("source-port");
+        }
+        rules.iter().map(|rule| rule.parse()).collect::<Result<_, _>>().map(Self)
+    }
+}
+
+impl TryFrom<String> for AccessRules {
+    type Error = AccessRuleError;
+
+    fn try_from(text: String) -> Result<Self, AccessRuleError> {
+        text.parse()
+    }
+}
+
 impl fmt::Display for AccessRule {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { allows, direction, protocol, remote, port, source_port, established } = self;
@@ -247,7 +282,15 @@ mod tests {
     use super::*;
 
     fn read(text: &str) -> String {
-        text.parse::<AccessRule>().map_or_else(|error| error.to_string(), |rule| rule.to_string())
+        let written = |AccessRules(rules)| Vec::from_iter(rules.into_iter().map(String::from)).join("; ");
+        text.parse().map_or_else(|error: AccessRuleError| error.to_string(), written)
+    }
+
+    #[test]
+    fn a_list_of_ports_becomes_several_rules() {
+        assert_eq!(read("deny in tcp Port 80 , 90-99"), "deny in tcp port 80; deny in tcp port 90-99");
+        assert_eq!(read("deny in udp port 1,2 source-port 3,4").matches("port 2 source-port 3").count(), 1);
+        assert!(read(&format!("deny in tcp port {}1", "1,".repeat(MAX_RULES))).contains("at most 64"));
     }
 
     #[test]
@@ -280,7 +323,7 @@ mod tests {
             ("allow in tcp udp", "unexpected \"udp\""),
             ("allow in tcp port", "incomplete"),
             ("allow in tcp port 80 port 443", "unexpected \"port\""),
-            ("allow in tcp port 80,443", "not a port or a range"),
+            ("allow in tcp port 80,http", "not a port or a range"),
             ("allow in tcp port 90-80", "not a port or a range"),
             ("allow in port 80", "needs the protocol tcp, udp or sctp"),
             ("allow in udp established", "needs the protocol tcp"),

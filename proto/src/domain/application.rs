@@ -162,6 +162,12 @@ pub struct MoveProblem {
 impl ProfileMove {
     /// The reason in `failure` if the profile leaves a server that shuts down.
     pub const SHUTTING_DOWN: &str = "REASON_SHUTTING_DOWN";
+    /// The reason in `failure` if the profile is undeployed to make room for a takeover.
+    pub const PREEMPTED: &str = "REASON_PREEMPTED";
+
+    pub fn is_preemption(&self) -> bool {
+        self.failure.as_ref().is_some_and(|cause| cause.reason == Self::PREEMPTED)
+    }
 
     pub fn is_handover(&self) -> bool {
         self.failure.as_ref().is_some_and(|cause| cause.reason == Self::SHUTTING_DOWN)

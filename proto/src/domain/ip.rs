@@ -185,7 +185,7 @@ macro_rules! stored_as_text {
 stored_as_text!(HostAddress, IpRoute, Prefix);
 
 /// The addresses of an inclusive range, in order.
-pub fn addresses_in((first, last): (HostAddress, HostAddress)) -> impl Iterator<Item = HostAddress> {
+pub fn addresses_in((first, last): (HostAddress, HostAddress)) -> impl Iterator<Item = HostAddress> + Clone {
     let range: ipnet::IpAddrRange = match (first.ip(), last.ip()) {
         (IpAddr::V6(first), IpAddr::V6(last)) => ipnet::Ipv6AddrRange::new(first, last).into(),
         (IpAddr::V4(first), IpAddr::V4(last)) => ipnet::Ipv4AddrRange::new(first, last).into(),

@@ -38,7 +38,7 @@ mod uplink;
 mod volume;
 
 pub use access::{ApiToken, KeyId, Role, User};
-pub use access_list::{AccessList, AccessRule, AccessRuleError, Direction, MAX_RULES, PortRange};
+pub use access_list::{AccessList, AccessRule, AccessRuleError, AccessRules, Direction, MAX_RULES, PortRange};
 pub use adapter::{
     Adapter, AdapterKind, Binding, BindingPhase, Home, MacSource, PendingRelease, Prepared, Profile, Renamed,
     TrafficState, Vhba, VhbaTemplate, Vnic, VnicSettings, VnicTemplate, WwnSource, tap_name,

@@ -30,6 +30,15 @@ pub enum Goal {
         profile: Name,
         to: Name,
     },
+    Start {
+        profile: Name,
+    },
+    Restart {
+        profile: Name,
+    },
+    Stop {
+        profile: Name,
+    },
     Evacuate {
         server: Name,
         to: Option<Name>,
@@ -88,6 +97,9 @@ impl Goal {
             Self::Deploy { profile, .. } | Self::Undeploy { profile } | Self::Move { profile, .. } => {
                 Some((ResourceKind::Profile, profile))
             }
+            Self::Start { profile } | Self::Restart { profile } | Self::Stop { profile } => {
+                Some((ResourceKind::Profile, profile))
+            }
             Self::Evacuate { server, .. } | Self::Refill { server } => Some((ResourceKind::Server, server)),
             Self::Drain { director } => Some((ResourceKind::Director, director)),
             Self::Roll(_) | Self::StopCluster | Self::StartCluster => None,
@@ -98,11 +110,17 @@ impl Goal {
         self.subject().filter(|(kind, _)| *kind == ResourceKind::Profile).map(|(_, name)| name)
     }
 
+    /// Whether it concerns a profile's service, wherever that runs.
+    pub fn is_for_service(&self) -> bool {
+        matches!(self, Self::Start { .. } | Self::Restart { .. } | Self::Stop { .. })
+    }
+
     /// The server on which the profiles are to run.
     pub fn target(&self) -> Option<&Name> {
         match self {
             Self::Deploy { server: to, .. } | Self::Move { to, .. } => Some(to),
             Self::Evacuate { to, .. } => to.as_ref(),
+            Self::Start { .. } | Self::Restart { .. } | Self::Stop { .. } => None,
             Self::Undeploy { .. } | Self::Refill { .. } | Self::Drain { .. } => None,
             Self::Roll(_) | Self::StopCluster | Self::StartCluster => None,
         }
@@ -119,7 +137,12 @@ impl Goal {
                 follow(ResourceKind::Profile, profile);
                 follow(ResourceKind::Server, server);
             }
-            Self::Undeploy { profile } => follow(ResourceKind::Profile, profile),
+            Self::Undeploy { profile }
+            | Self::Start { profile }
+            | Self::Restart { profile }
+            | Self::Stop { profile } => {
+                follow(ResourceKind::Profile, profile);
+            }
             Self::Evacuate { server, to } => {
                 to.iter_mut().chain([server]).for_each(|name| follow(ResourceKind::Server, name));
             }

@@ -23,3 +23,6 @@ pub mod openapi;
 mod request;
 pub mod transcode;
 pub mod update;
+
+/// The size limit of an `ApplyConfiguration` request: twice that of others, for all profiles of a large cluster.
+pub const MAX_CONFIGURATION: usize = 8 << 20;

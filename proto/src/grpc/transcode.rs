@@ -36,6 +36,25 @@ impl Method {
         Ok(request::read(&self.0.input(), json, query)?.encode_to_vec())
     }
 
+    /// The name of the resource that a request is about. It comes from the client, so it has only harmless characters.
+    pub fn resource_in(&self, request: &[u8]) -> Option<String> {
+        let request = DynamicMessage::decode(self.0.input(), request).ok()?;
+        let text = |message: &DynamicMessage, field: &str| {
+            Some(message.get_field_by_name(field)?.as_str()?.to_owned()).filter(|text| !text.is_empty())
+        };
+        let of_creation = || {
+            let noun = self.0.name().strip_prefix("Create")?;
+            let id =
+                request.fields().find(|(field, _)| field.json_name().eq_ignore_ascii_case(&format!("{noun}Id")))?;
+            let parent = text(&request, "parent").map(|parent| parent + "/").unwrap_or_default();
+            let collection = format!("{}s", id.0.json_name().strip_suffix("Id")?).replace("ys", "ies");
+            Some(format!("{parent}{collection}/{}", id.1.as_str()?))
+        };
+        let of_update = || request.fields().find_map(|(_, value)| text(value.as_message()?, "name"));
+        let name = text(&request, "name").or_else(of_creation).or_else(of_update)?;
+        name.bytes().all(|byte| byte.is_ascii_graphic()).then_some(name)
+    }
+
     pub fn write_response(&self, message: &[u8]) -> Result<Value, String> {
         with_defaults(self.0.output(), message)
     }
@@ -54,4 +73,25 @@ fn with_defaults(descriptor: MessageDescriptor, message: &[u8]) -> Result<Value,
         message.serialize_with_options(serde_json::value::Serializer, &options).map_err(|error| error.to_string())?;
     sort_maps(&mut json, &descriptor);
     Ok(json)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_request_names_its_resource() {
+        for (method, json, expected) in [
+            ("LanService/DeleteLan", r#"{"name": "lans/prod"}"#, Some("lans/prod")),
+            ("LanService/UpdateLan", r#"{"lan": {"name": "lans/prod"}}"#, Some("lans/prod")),
+            ("QosPolicyService/CreateQosPolicy", r#"{"qosPolicyId": "gold"}"#, Some("qosPolicies/gold")),
+            ("VnicService/CreateVnic", r#"{"parent": "profiles/a", "vnicId": "b"}"#, Some("profiles/a/vnics/b")),
+            ("LanService/DeleteLan", r#"{"name": "lans/\u001b[2J"}"#, None),
+            ("ClusterService/Rebalance", "{}", None),
+        ] {
+            let found = Method::at(&format!("/twinrail.v1.{method}")).unwrap();
+            let request = found.read_request(json.as_bytes(), "").unwrap();
+            assert_eq!(found.resource_in(&request).as_deref(), expected, "{method}");
+        }
+    }
 }

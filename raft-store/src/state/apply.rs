@@ -14,6 +14,12 @@ use super::record::{ClusterTiming, Versioned};
 use super::stored_resource::{StoredResource, for_each_kind};
 use super::{Command, Former, Operation, Rejection, State, Vocabulary, audit, operations, rules};
 
+#[expect(clippy::large_enum_variant, reason = "replays are rare")]
+pub(crate) enum Decision {
+    Replay(Applied),
+    Commit(Changes),
+}
+
 impl State {
     /// Applies one command, the log entry of this revision. A rejection changes nothing.
     pub fn apply(&mut self, revision: Revision, command: &Command) -> Outcome {
@@ -25,16 +31,34 @@ impl State {
         if command.operation == Operation::CorrectTime {
             self.correct_time(command.at);
         }
+        let decision = self.decide(audience, revision, command)?;
+        Ok(self.install(audience, command, decision))
+    }
+
+    /// The part of [`Self::apply_for`] that takes long, and needs no exclusive access. Not for `CorrectTime`.
+    pub(crate) fn decide(
+        &self,
+        audience: Audience,
+        revision: Revision,
+        command: &Command,
+    ) -> Result<Decision, Rejection> {
         if let Some(applied) = self.answered_before(command)? {
-            return Ok(applied);
+            return Ok(Decision::Replay(applied));
         }
         let described_for = if audit::names_fields(command) { Audience::People } else { audience };
-        let changes = self.plan(described_for, revision, command)?;
-        let mut applied = self.commit(command, changes);
-        if described_for != audience {
+        Ok(Decision::Commit(self.plan(described_for, revision, command)?))
+    }
+
+    /// The state must be as it was for the decision.
+    pub(crate) fn install(&mut self, audience: Audience, command: &Command, decision: Decision) -> Applied {
+        let mut applied = match decision {
+            Decision::Replay(applied) => applied,
+            Decision::Commit(changes) => self.commit(command, changes),
+        };
+        if audience == Audience::Nobody {
             applied.effects.clear();
         }
-        Ok(applied)
+        applied
     }
 
     /// Returns what [`Self::apply`] would return now, without changing the state.
@@ -50,6 +74,7 @@ impl State {
     fn plan(&self, audience: Audience, revision: Revision, command: &Command) -> Result<Changes, Rejection> {
         let mut draft = Draft::new(self, revision, command);
         operations::run(&mut draft, command)?;
+        command.premise.iter().try_for_each(|premise| premise.check(&draft))?;
         draft.admit(&command.operation)?;
         draft.finish(audience)
     }
@@ -84,6 +109,7 @@ impl State {
         self.commit_problems(command);
         self.commit_tasks(command, &changes.events);
         self.commit_ca_change(command);
+        self.commit_sources(&command.operation, &changes.events);
         if changes.extras.cluster.is_some() {
             self.record.cluster = changes.extras.cluster.take();
             self.record.founded_at = Some(changes.at);

@@ -17,6 +17,8 @@ use super::{CaChange, Command, MoveStep, Operation, ServiceAction, State, TaskCh
 const TIME: &str = "the time";
 /// The outcome of a call that was not allowed.
 const REFUSED: &str = "refused";
+/// The resource of a batch.
+const CONFIGURATION: &str = "configuration";
 const SETS_GRACE: &str = ", quorum_grace = ";
 const DAY: UnixMillis = 24 * 3_600 * 1_000;
 
@@ -24,6 +26,12 @@ impl AuditEntry {
     /// After it no entry before it is later than it: see `State::correct_time`.
     pub(super) fn corrects_time(&self) -> bool {
         self.resource == TIME
+    }
+
+    /// Whether it is about a resource whose name begins like this. A batch names only its first resources.
+    pub fn concerns(&self, prefix: &str) -> bool {
+        let of_batch = self.changed_fields.iter().filter(|_| self.resource == CONFIGURATION);
+        of_batch.chain([&self.resource]).any(|resource| resource.starts_with(prefix))
     }
 
     pub(super) fn is_refusal(&self) -> bool {
@@ -53,17 +61,22 @@ impl State {
             return;
         }
         let (verb, resource, detail) = describe(&command.operation);
+        let summary = format!("{verb} {resource}{detail}");
+        let changed_fields = match command.operation.batch() {
+            Some(_) => changes.events.iter().map(|event| event.key.to_string()).collect(),
+            None if names_fields(command) => changed_fields(&resource, &changes.effects),
+            None => Vec::new(),
+        };
         self.record.audit.push_back(AuditEntry {
             revision: changes.revision,
             at: changes.at,
             actor: cut(&command.actor),
-            summary: format!("{verb} {resource}{detail}"),
-            changed_fields: if names_fields(command) {
-                changed_fields(&resource, &changes.effects)
-            } else {
-                Vec::new()
+            summary,
+            changed_fields: shortened(changed_fields),
+            resource: match &command.operation {
+                Operation::NoteRefusal { resource: Some(named), .. } => cut(named),
+                _ => resource,
             },
-            resource,
             outcome: if refused { REFUSED.to_owned() } else { count(&changes.events) },
         });
         if self.record.audit.len() > MAX_AUDIT_ENTRIES {
@@ -75,6 +88,11 @@ impl State {
     /// has no other record of it.
     pub fn was_grace_chosen(&self) -> bool {
         self.record.audit.iter().any(|entry| entry.resource == "cluster" && entry.summary.contains(SETS_GRACE))
+    }
+
+    pub fn has_refused_since(&self, actor: &str, time: UnixMillis) -> bool {
+        let mut recent = self.record.audit.iter().rev().take_while(|entry| entry.at >= time);
+        recent.any(|entry| entry.is_refusal() && entry.actor == actor)
     }
 
     fn has_many_refusals(&self, now: UnixMillis) -> bool {
@@ -99,6 +117,10 @@ fn changed_fields(resource: &str, effects: &[Effect]) -> Vec<String> {
     };
     let mut fields: Vec<String> = effects.iter().filter_map(name).collect();
     fields.dedup();
+    fields
+}
+
+fn shortened(mut fields: Vec<String>) -> Vec<String> {
     if fields.len() > MAX_AUDITED_FIELDS {
         let omitted = fields.split_off(MAX_AUDITED_FIELDS).len();
         fields.push(format!("and {omitted} more"));
@@ -126,6 +148,8 @@ fn describe(operation: &Operation) -> (&'static str, String, String) {
     let adapter = |verb, profile, kind, name| (verb, adapter_path(profile, kind, name), String::new());
     match operation {
         TakeBack { operation, .. } => describe(operation),
+        ApplyBatch(batch) if batch.source.is_empty() => ("apply", CONFIGURATION.to_owned(), String::new()),
+        ApplyBatch(batch) => ("apply", CONFIGURATION.to_owned(), format!(" {}", cut(&batch.source))),
         RepeatAnswer => ("recall", "requests".to_owned(), String::new()),
         Found { cluster } => ("found", "cluster".to_owned(), format!(" {cluster}")),
         Outrun { .. } => ("outrun", "cluster".to_owned(), " another branch that servers have followed".to_owned()),
@@ -166,7 +190,11 @@ fn describe(operation: &Operation) -> (&'static str, String, String) {
         DeleteApiToken { user, name } => token("delete an API token of", user, name),
         SetUserKey { user, .. } => on("issue a certificate to", ResourceKind::User, user),
         NoteToken { machine } => ("make a token for", machine.to_string(), String::new()),
-        NoteRefusal { method } => ("call", cut(method), String::new()),
+        NoteRefusal { method, resource, address } => {
+            let parts = [("on", resource), ("from", address)].into_iter();
+            let detail = parts.filter_map(|(word, text)| Some(format!(" {word} {}", cut(text.as_ref()?))));
+            ("call", cut(method), detail.collect())
+        }
         CreateLan(it) => on("create", ResourceKind::Lan, &it.name),
         UpdateLan { lan, .. } => on("update", ResourceKind::Lan, &lan.name),
         CreateSan(it) => on("create", ResourceKind::San, &it.name),
@@ -193,7 +221,9 @@ fn describe(operation: &Operation) -> (&'static str, String, String) {
         UpdateProfile { name, .. } => on("update", ResourceKind::Profile, name),
         DeleteProfile { name, .. } => on("delete", ResourceKind::Profile, name),
         CreateVnic { profile, name, .. } => adapter("create", profile, AdapterKind::Vnic, name),
-        UpdateVnic { profile, name, .. } => adapter("update", profile, AdapterKind::Vnic, name),
+        UpdateVnic { profile, name, .. } | SetVnicAddresses { profile, name, .. } => {
+            adapter("update", profile, AdapterKind::Vnic, name)
+        }
         DeleteVnic { profile, name, .. } => adapter("delete", profile, AdapterKind::Vnic, name),
         CreateVhba { profile, name, .. } => adapter("create", profile, AdapterKind::Vhba, name),
         UpdateVhba { profile, name, .. } => adapter("update", profile, AdapterKind::Vhba, name),
@@ -288,6 +318,7 @@ fn describe_step(step: &MoveStep) -> (&'static str, String) {
         MoveStep::Finish { problem: Some(problem), .. } => ("abandon the move of", format!(": {}", cut(&problem.text))),
         MoveStep::Replace { spare, .. } => ("move", format!(" from its lost server to {spare}")),
         MoveStep::HandOver { spare } => ("move", format!(" to {spare}, because its server is shutting down")),
+        MoveStep::MakeRoom { needed_by } => ("stop", format!(" to make room for {needed_by}, whose server is lost")),
         MoveStep::Relocate { spare, failure, .. } => {
             ("move", format!(" to {spare} after a failure: {}", cut(&failure.text)))
         }

@@ -223,7 +223,7 @@ mod tests {
     }
 
     fn by(actor: &str, at: UnixMillis, operation: Operation) -> Command {
-        Command { request_id: None, at, actor: actor.to_owned(), intent: 0, rules: 0, operation }
+        Command { request_id: None, at, actor: actor.to_owned(), intent: 0, rules: 0, operation, premise: None }
     }
 
     /// A state with these branches (ID, from) and these changes (revision, actor).

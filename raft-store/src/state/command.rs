@@ -1,13 +1,15 @@
+use std::collections::BTreeSet;
+
 use serde::{Deserialize, Serialize};
 use twinrail_proto::domain::{
     AccessList, AdapterId, AdapterKind, AdminState, ApiToken, Application, Claims, ClusterProblem, Description,
-    Director, DirectorId, Epoch, FailoverReceipt, FoundLun, HomeMove, KeyId, Lan, LunClaims, LunNumber, MacAddress,
-    MoveProblem, Name, PendingRelease, PhaseTime, Pool, Prepared, QosPolicy, QuorumGrace, RailAddresses, Renamed,
-    ResourceKey, Revision, SanSpec, Server, Template, Timing, UnixMillis, User, Volume, Wwn,
+    Director, DirectorId, Epoch, FailoverReceipt, FoundLun, HomeMove, HostAddress, KeyId, Lan, LunClaims, LunNumber,
+    MacAddress, Name, PendingRelease, PhaseTime, Pool, QosPolicy, QuorumGrace, RailAddresses, Renamed, ResourceKey,
+    ResourceKind, Revision, SanSpec, Server, Template, Timing, UnixMillis, User, Volume, Wwn,
 };
 
 use super::compatibility::rules;
-use super::{CaChange, Former, LinkSpeeds, ProfileSpec, RequestId, TaskChange, VhbaSpec, VnicSpec};
+use super::{CaChange, Former, LinkSpeeds, MoveStep, Premise, ProfileSpec, RequestId, TaskChange, VhbaSpec, VnicSpec};
 
 /// One change of the replicated state, as it is stored in the Raft log.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -25,39 +27,14 @@ pub struct Command {
     #[serde(default, skip_serializing_if = "is_first")]
     pub rules: u8,
     pub operation: Operation,
+    /// What the plan that led to the operation has assumed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub premise: Option<Premise>,
 }
 
 #[expect(clippy::trivially_copy_pass_by_ref, reason = "serde asks for it")]
 fn is_first(level: &u8) -> bool {
     *level == rules::RELEASE_0_1
-}
-
-/// A step of a [`ProfileMove`](twinrail_proto::domain::ProfileMove). `steps` are durations to add to its record.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub enum MoveStep {
-    /// Begins a planned move: the binding stays active while the server stops the application.
-    Stop { to: Option<Name>, force: bool },
-    /// The application has stopped: begins the release.
-    Release { steps: Vec<PhaseTime> },
-    /// The application did not start on the target: begins the move back.
-    Return { steps: Vec<PhaseTime>, problem: MoveProblem },
-    /// Ends the move and files its receipt. A release that has not begun is cancelled.
-    Finish { steps: Vec<PhaseTime>, problem: Option<MoveProblem> },
-    /// The server has been silent for `silent_ms`: begins the release to a spare.
-    Replace { spare: Name, silent_ms: u64 },
-    /// The server has been silent for `silent_ms`, but the profile cannot move: files a receipt.
-    Stay { problem: MoveProblem, silent_ms: u64 },
-    /// The application has failed on its server: begins a move to a spare, as `Stop` does.
-    Relocate { spare: Name, failure: MoveProblem, force: bool },
-    /// The application has never started on its spare: begins the move back to the server on which it first failed.
-    Revert { to: Name, failure: MoveProblem, force: bool },
-    /// The server is shutting down: begins a move to a spare, as `Stop` does.
-    HandOver { spare: Name },
-    /// Begins a live move: the target creates its devices, and the binding stays active.
-    Prepare { to: Name },
-    /// The guest has resumed on the prepared target: begins the release.
-    Switch(Prepared),
 }
 
 /// The kinds of change. `if_match` is the revision of the resource that the client last saw (its etag); `None` matches
@@ -76,6 +53,7 @@ pub enum Operation {
         macs: Vec<(MacAddress, Former)>,
         wwns: Vec<(Wwn, Former)>,
     },
+    ApplyBatch(Box<Batch>),
 
     /// Bootstraps the cluster by setting its name. This is the first command of every cluster. Rejected if the cluster
     /// already has another name.
@@ -230,6 +208,12 @@ pub enum Operation {
     /// Only adds an audit entry: the actor called this method without permission.
     NoteRefusal {
         method: String,
+        /// The resource that the request names.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        resource: Option<String>,
+        /// The caller's IP address.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        address: Option<String>,
     },
 
     CreateLan(Lan),
@@ -324,6 +308,15 @@ pub enum Operation {
         profile: Name,
         name: Name,
         spec: VnicSpec,
+        if_match: Option<Revision>,
+    },
+    /// Sets what a vNIC owns even under an updating template, whatever its other settings are by then. `None` keeps a
+    /// value, and an empty `device_name` removes it.
+    SetVnicAddresses {
+        profile: Name,
+        name: Name,
+        addresses: Option<Vec<HostAddress>>,
+        device_name: Option<String>,
         if_match: Option<Revision>,
     },
     DeleteVnic {
@@ -482,4 +475,15 @@ pub enum ServiceAction {
     Restart,
     /// The leader records that the application is stable again.
     Settle,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Batch {
+    /// In any order.
+    pub changes: Vec<Operation>,
+    /// The name under which `listed` is recorded. Empty: nothing is.
+    pub source: String,
+    pub listed: BTreeSet<ResourceKey>,
+    /// The kinds of which the source's former resources are deleted. `None`: it keeps them.
+    pub prune: Option<BTreeSet<ResourceKind>>,
 }

@@ -19,14 +19,22 @@ impl State {
         if macs.former.is_empty() && wwns.former.is_empty() {
             return operation;
         }
-        let adapters = self.takers(&operation);
+        let new_templates = operation.parts().iter().filter_map(|part| match part {
+            Operation::CreateTemplate(template) | Operation::UpdateTemplate { template, .. } => {
+                Some((&template.name, template))
+            }
+            _ => None,
+        });
+        let new_templates: BTreeMap<&Name, &Template> = new_templates.collect();
+        let adapters: Vec<String> =
+            operation.parts().iter().flat_map(|part| self.takers(part, &new_templates)).collect();
         let mut macs = former(macs, &self.record.former_macs, &self.record.quarantined_macs, &adapters);
         let mut wwns = former(wwns, &self.record.former_wwns, &self.record.quarantined_wwns, &adapters);
-        if let Some((profile, adapter, named_macs, named_wwns)) = named(&operation) {
+        for (profile, adapter, named_macs, named_wwns) in operation.parts().iter().filter_map(named) {
             macs.extend(of_profile(&self.record.former_macs, profile, &adapter, &named_macs));
             wwns.extend(of_profile(&self.record.former_wwns, profile, &adapter, &named_wwns));
         }
-        for (profile, adapter, wwnn) in named_wwnns(&operation) {
+        for (profile, adapter, wwnn) in operation.parts().iter().flat_map(named_wwnns) {
             wwns.extend(of_profile(&self.record.former_wwns, profile, &adapter, &[wwnn]));
         }
         if macs.is_empty() && wwns.is_empty() {
@@ -36,7 +44,7 @@ impl State {
     }
 
     /// The resource names of the adapters to which the operation would give a new identity.
-    fn takers(&self, operation: &Operation) -> Vec<String> {
+    fn takers(&self, operation: &Operation, new_templates: &BTreeMap<&Name, &Template>) -> Vec<String> {
         let profile = |name: &Name| self.record.profiles.get(name).map(|it| &it.value);
         match operation {
             Operation::CreateVnic { profile, name, .. } => vec![adapter_path(profile, AdapterKind::Vnic, name)],
@@ -50,7 +58,9 @@ impl State {
                 present.map(|_| adapter_path(of, AdapterKind::Vhba, name)).into_iter().collect()
             }
             Operation::CreateProfile { name, spec } => {
-                let template = spec.template.as_ref().and_then(|it| self.record.templates.get(it)).map(|it| &it.value);
+                let stored = |name| self.record.templates.get(name).map(|stored| &stored.value);
+                let template =
+                    spec.template.as_ref().and_then(|name| new_templates.get(name).copied().or(stored(name)));
                 let vnics = spec.vnics.keys().chain(template.into_iter().flat_map(|it| it.vnics.keys()));
                 let vhbas = spec.vhbas.keys().chain(template.into_iter().flat_map(|it| it.vhbas.keys()));
                 paths(name, vnics, vhbas).collect()

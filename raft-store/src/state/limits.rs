@@ -94,3 +94,13 @@ pub const MAX_DISK_NAME: usize = 640;
 pub const MAX_AUDITED_FIELDS: usize = 16;
 /// The released MACs that pools remember, and likewise the IP addresses. An older one counts as unused.
 pub const MAX_REMEMBERED: usize = 65_536;
+
+/// The sources whose resources are recorded. The one that was applied least recently is dropped, and then prunes nothing
+/// that it has listed before. Those with a name of their own are dropped last.
+pub const MAX_SOURCES: usize = 100;
+/// Characters of a source's name, which may be a path.
+pub const MAX_SOURCE_NAME: usize = 512;
+/// The changed resources of a batch up to which its effects name fields. More would exceed a client's message size.
+pub const MAX_DESCRIBED: usize = 500;
+/// The users of a resource that the refusal of its deletion names. The others are only counted.
+pub const MAX_NAMED_USERS: usize = 10;

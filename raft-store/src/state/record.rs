@@ -154,8 +154,19 @@ pub(super) struct Record {
     pub tasks: BTreeMap<Revision, Task>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub stop: Option<ClusterStop>,
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub sources: BTreeMap<String, Source>,
     pub answers: BTreeMap<Revision, Answer>,
     pub audit: VecDeque<AuditEntry>,
+}
+
+/// A cluster file, or another source of batches.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub(super) struct Source {
+    /// When it was last applied.
+    pub revision: Revision,
+    /// All that it has listed, and that still exist.
+    pub resources: BTreeSet<ResourceKey>,
 }
 
 /// The stored QoS data. It is not part of any resource, so it changes no etag and causes no event.
@@ -217,7 +228,7 @@ pub struct AuditEntry {
     pub resource: String,
     /// For example `1 created, 3 updated`.
     pub outcome: String,
-    /// The fields that an update changed, for example `mtu`.
+    /// The fields that an update changed, for example `mtu`, or the resources that a batch changed.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub changed_fields: Vec<String>,
 }

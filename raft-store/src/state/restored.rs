@@ -139,7 +139,15 @@ mod tests {
             let pool =
                 Pool { name: Name::new(name).unwrap(), ranges, quarantine_seconds: 1, description: Default::default() };
             let operation = Operation::CreatePool(pool);
-            let command = Command { request_id: None, at: 7, actor: "test".to_owned(), intent: 0, rules: 0, operation };
+            let command = Command {
+                request_id: None,
+                at: 7,
+                actor: "test".to_owned(),
+                intent: 0,
+                rules: 0,
+                operation,
+                premise: None,
+            };
             state.apply(Revision(first + 1), &command).unwrap();
         }
         let counts: Vec<usize> = state.rest_what_comes_next(7).into_values().collect();

@@ -1,10 +1,11 @@
-//! Profiles and adapters as clients request them, before their identities are allocated.
+//! Profiles and adapters as clients request them, before their identities are allocated, and the premise of a request.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 use twinrail_proto::domain::{
-    Application, Description, HostAddress, LunChoice, MacAddress, MacSource, Name, VnicSettings, Wwn, WwnSource,
+    Application, Description, HostAddress, LunChoice, MacAddress, MacSource, Name, Revision, VnicSettings, Wwn,
+    WwnSource,
 };
 
 /// A vNIC as a client requests it. The MAC is allocated when the command is applied.
@@ -59,4 +60,13 @@ pub struct ProfileSpec {
     pub application: Application,
     #[serde(default, skip_serializing_if = "Description::is_empty")]
     pub description: Description,
+}
+
+/// What a plan has assumed: see `premises`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Premise {
+    /// Nothing that the command changes was modified after this revision.
+    pub(super) revision: Revision,
+    /// Neither was this server, and it has no other profiles than these.
+    pub(super) server: Option<(Name, BTreeSet<Name>)>,
 }

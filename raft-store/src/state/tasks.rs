@@ -11,7 +11,7 @@ use twinrail_proto::domain::{
 
 use super::audit::cut;
 use super::limits::MAX_FINISHED_TASKS;
-use super::{Change, Command, Event, MoveStep, Operation, Rejection, State, TaskChange, Vocabulary};
+use super::{Change, Command, Event, MoveStep, Operation, Rejection, ServiceAction, State, TaskChange, Vocabulary};
 
 impl Operation {
     /// The goal of the task that this operation begins or continues.
@@ -24,6 +24,13 @@ impl Operation {
             Self::BindProfile { profile, server, .. } => {
                 Goal::Deploy { profile: profile.clone(), server: server.clone() }
             }
+            Self::AdvanceMove { profile, step: MoveStep::MakeRoom { .. }, .. } => release(profile, None),
+            Self::ControlService { profile, action, .. } => match action {
+                ServiceAction::Start => Goal::Start { profile: profile.clone() },
+                ServiceAction::Restart => Goal::Restart { profile: profile.clone() },
+                ServiceAction::Stop => Goal::Stop { profile: profile.clone() },
+                ServiceAction::Settle => return None,
+            },
             Self::DeferRelease { profile, release: pending, .. } => release(profile, pending.to.as_ref()),
             Self::ReleaseProfile { profile, to, .. }
             | Self::AdvanceMove { profile, step: MoveStep::Stop { to, .. }, .. } => release(profile, to.as_ref()),
@@ -102,7 +109,7 @@ impl State {
         if self.level() < Vocabulary::RELEASE_0_4 {
             return;
         }
-        if let Some(goal) = operation.goal() {
+        if let Some(goal) = operation.goal().filter(|goal| self.follows(goal)) {
             self.begin_task(goal, &command.actor);
         }
         match operation {
@@ -132,14 +139,25 @@ impl State {
         }
     }
 
+    /// A request for a service has no task while the profile is not deployed, or another task is taking it to a server.
+    fn follows(&self, goal: &Goal) -> bool {
+        let Some(profile) = goal.profile().filter(|_| goal.is_for_service()) else { return true };
+        self.level() >= Vocabulary::RELEASE_0_6
+            && self.profiles().get(profile).is_some_and(|stored| stored.value.binding.is_some())
+            && self.unfinished_task_of(goal.subject()).is_none_or(|(_, task)| task.goal.is_for_service())
+    }
+
     /// A repeated request, such as one that forces a pending move, continues its task.
     fn begin_task(&mut self, goal: Goal, actor: &str) {
-        if self.unfinished_task_of(goal.subject()).is_some_and(|(_, task)| task.goal == goal) {
+        if !goal.is_for_service() && self.unfinished_task_of(goal.subject()).is_some_and(|(_, task)| task.goal == goal)
+        {
             return;
         }
         let id = self.record.revision;
         self.end_task_of(goal.subject(), TaskResult::Replaced(id));
-        self.dismiss_tasks_of(goal.subject());
+        // A deployment that has failed may still succeed by a start.
+        let is_superseded = |task: &Task| task.goal.is_for_service() || !goal.is_for_service();
+        self.dismiss_tasks(|task| task.goal.subject() == goal.subject() && is_superseded(task));
         let parent = self.running_roll().map(|(id, _)| id).filter(|_| matches!(goal, Goal::Drain { .. }));
         let task = Task { goal, actor: cut(actor), began: self.record.last_at, parent, end: None, dismissed: false };
         self.record.tasks.insert(id, task);
@@ -215,12 +233,12 @@ impl State {
         if is_resumed || event.change == Change::Deleted {
             let subject = Some((event.key.kind, &event.key.name));
             self.end_task_of(subject, TaskResult::Cancelled);
-            self.dismiss_tasks_of(subject);
+            self.dismiss_tasks(|task| task.goal.subject() == subject);
         }
     }
 
-    fn dismiss_tasks_of(&mut self, subject: Option<(ResourceKind, &Name)>) {
-        for task in self.record.tasks.values_mut().filter(|task| task.goal.subject() == subject) {
+    fn dismiss_tasks(&mut self, is_obsolete: impl Fn(&Task) -> bool) {
+        for task in self.record.tasks.values_mut().filter(|task| is_obsolete(task)) {
             task.dismissed = task.failure().is_some();
         }
     }

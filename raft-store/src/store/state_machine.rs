@@ -12,14 +12,14 @@ use futures::{Stream, StreamExt};
 use openraft::entry::RaftEntry;
 use openraft::storage::{EntryResponder, RaftStateMachine};
 use openraft::{EntryPayload, LogIdOptionExt, OptionalSend, RaftSnapshotBuilder};
-use parking_lot::{MappedRwLockReadGuard, RwLock, RwLockReadGuard};
+use parking_lot::{MappedRwLockReadGuard, RwLock, RwLockReadGuard, RwLockUpgradableReadGuard};
 use tokio::sync::{broadcast, watch};
 use twinrail_proto::domain::Revision;
 
 use super::feed::{Feed, Resumed};
 use super::snapshot::{self, Image, Snapshots};
 use super::{Checks, Compacted, Notice, StoreError, Workers};
-use crate::state::{Applied, Audience, Outcome, State};
+use crate::state::{Applied, Audience, Operation, Outcome, State};
 use crate::types::{Entry, LogId, Snapshot, SnapshotMeta, StoredMembership, TypeConfig};
 
 /// The state, and how far the log is in it.
@@ -46,7 +46,11 @@ impl From<Image> for Machine {
     }
 }
 
+/// An entry of this many bytes can take longer than a heartbeat, so it is not applied on a thread of the runtime.
+const LARGE_ENTRY: usize = 64 << 10;
+
 /// openraft's handle: the only one that changes the state.
+#[derive(Clone)]
 pub struct StateMachine {
     machine: Arc<RwLock<Machine>>,
     feed: Arc<Feed>,
@@ -111,18 +115,25 @@ impl StateMachine {
     pub(super) fn apply_entry(&self, audience: Audience, entry: Entry) -> Result<Outcome, StoreError> {
         let log_id = entry.log_id();
         let revision = Revision(log_id.index());
-        let mut machine = self.machine.write();
-        let outcome = match entry.payload {
+        let command = match &entry.payload {
             EntryPayload::Normal(proposal) => {
-                let command = proposal.command().map_err(|source| StoreError::Unreadable { revision, source })?;
-                machine.state.apply_for(audience, revision, &command)
+                Some(proposal.command().map_err(|source| StoreError::Unreadable { revision, source })?)
             }
-            EntryPayload::Blank => Ok(Applied { revision, ..Applied::default() }),
-            EntryPayload::Membership(membership) => {
-                machine.membership = StoredMembership::new(Some(log_id), membership);
-                Ok(Applied { revision, ..Applied::default() })
-            }
+            EntryPayload::Blank | EntryPayload::Membership(_) => None,
         };
+        // Readers, and with them the renewal of leases, continue while the command is worked out.
+        let machine = self.machine.upgradable_read();
+        let decision = command.as_ref().filter(|command| command.operation != Operation::CorrectTime);
+        let decision = decision.map(|command| machine.state.decide(audience, revision, command));
+        let mut machine = RwLockUpgradableReadGuard::upgrade(machine);
+        let outcome = match (&command, decision) {
+            (Some(command), Some(decision)) => decision.map(|made| machine.state.install(audience, command, made)),
+            (Some(command), None) => machine.state.apply_for(audience, revision, command),
+            (None, _) => Ok(Applied { revision, ..Applied::default() }),
+        };
+        if let EntryPayload::Membership(membership) = &entry.payload {
+            machine.membership = StoredMembership::new(Some(log_id), membership.clone());
+        }
         machine.last_applied = Some(log_id);
         if self.checks == Checks::EveryApply {
             check(revision, &machine.state)?;
@@ -157,7 +168,13 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
         while let Some(item) = entries.next().await {
             let (entry, responder) = item?;
             let audience = if responder.is_some() { Audience::People } else { Audience::Nobody };
-            let outcome = self.apply_entry(audience, entry)?;
+            let outcome = match &entry.payload {
+                EntryPayload::Normal(proposal) if proposal.encoded_len() >= LARGE_ENTRY => {
+                    let machine = self.clone();
+                    self.workers.run(move || machine.apply_entry(audience, entry)).await?
+                }
+                _ => self.apply_entry(audience, entry)?,
+            };
             if let Some(responder) = responder {
                 responder.send(outcome);
             }

@@ -2,6 +2,7 @@
 
 mod state_applications;
 mod state_bandwidth;
+mod state_batches;
 mod state_ca_rotation;
 mod state_delegation;
 mod state_displacements;

@@ -81,7 +81,7 @@ fn limits_and_restrictions_follow_a_rename_and_prevent_a_deletion() {
     cluster.run("rename accessLists/web www\nrename pools/other second\nrename pools/wwns ours");
     assert_refused(&mut cluster, "delete pools/second", "RESOURCE_IN_USE", "lans/edge");
     assert_refused(&mut cluster, "delete pools/ours", "RESOURCE_IN_USE", "sans/fast");
-    assert_refused(&mut cluster, "delete accessLists/www", "RESOURCE_IN_USE", "and 1 more");
+    assert_refused(&mut cluster, "delete accessLists/www", "RESOURCE_IN_USE", "eth0, lans/edge");
     cluster.run("delete lans/edge\ndelete-vnic a/eth0\ndelete accessLists/www");
     assert!(cluster.tell("vnic a/eth0 prod,macs,list=www").is_err());
 }

@@ -1,6 +1,7 @@
 //! Clusters are written as `NAME OPTION…`, separated by commas. Servers s1 to s3 always exist. Names that begin with
 //! `x` are dedicated spares, and those with `y` shared ones; all others are profiles, with their server as the first option.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use twinrail_proto::domain::{
@@ -84,6 +85,7 @@ impl Cluster {
         let policies = Policies {
             guarantees: guarantees.collect(),
             restricted_lans,
+            allows_preemption: true,
             copies: CopiedAddresses::among(self.profiles.iter()),
         };
         let reservable = |of: &Name| self.servers.iter().find(|it| it.name == *of)?.rail_mbps.map(u64::from);
@@ -118,6 +120,7 @@ fn profile(called: &str, server: &str, options: &[&str]) -> Profile {
             "uid" => binding.claims.uid = value.parse().ok(),
             "conf" => binding.claims.digests = digests(value),
             "own" => application.settings.own_network = true,
+            "after" => application.settings.after.extend(to),
             "apart" => application.settings.apart = to,
             "gib" => application.settings.memory = format!("{value}GiB").parse().unwrap(),
             "high" => application.settings.priority = Priority::High,
@@ -178,7 +181,11 @@ pub fn lost(servers: &str, verdict: Verdict) -> Report {
 
 pub fn show(mut decisions: Vec<Decision<'_>>) -> String {
     decisions.sort_by_key(|it| &it.profile.name);
-    let line = |Decision { profile, target }: Decision<'_>| match target {
+    let line = |Decision { profile, target, preempts }: Decision<'_>| match target {
+        Ok(target) if !preempts.is_empty() => {
+            let victims: BTreeSet<&str> = preempts.iter().map(|victim| victim.name.as_str()).collect();
+            format!("{} {target} without {}", profile.name, Vec::from_iter(victims).join(" "))
+        }
         Ok(target) => format!("{} {target}", profile.name),
         Err(problem) => {
             assert_eq!(problem.reason, if problem.text.contains("differs") { FILES_DIFFER } else { NO_SPARE });

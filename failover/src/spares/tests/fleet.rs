@@ -180,6 +180,6 @@ fn a_silent_server_has_the_first_claim_on_a_spare() {
     ] {
         let cluster = Cluster::parse(text);
         let profile = &cluster.profiles[0];
-        assert_eq!(show(vec![Decision { profile, target: cluster.fleet().relocate(profile) }]), expected, "{text}");
+        assert_eq!(show(vec![Decision::new(profile, cluster.fleet().relocate(profile))]), expected, "{text}");
     }
 }

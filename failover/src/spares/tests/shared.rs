@@ -4,7 +4,7 @@ use proptest::prelude::*;
 use twinrail_proto::domain::Profile;
 
 use super::cluster::{Cluster, lost, show};
-use crate::spares::host::{memory_of, server_of};
+use crate::spares::host::{memory_of, priority_of, server_of};
 use crate::spares::{Decision, Verdict};
 use crate::testing::name;
 
@@ -22,7 +22,7 @@ fn the_profiles_of_a_lost_server_share_the_room_that_exists() {
             "y1 gib=8, a s1 gib=8, b s1 gib=2 high",
             "a: y1 would have profiles with 10 GiB of memory, but has 8 GiB, b y1",
         ),
-        ("y1 gib=8, a s1 gib=8 high, b y1 gib=1 low", "a: y1 would have profiles with 9 GiB of memory, but has 8 GiB"),
+        ("y1 gib=8, y2 gib=4, a s1 gib=4 high, b s1 gib=8", "a y2, b y1"),
         (
             "y1 gib=8, a s1 gib=8, b s2 gib=1 releasing=y1",
             "a: y1 would have profiles with 9 GiB of memory, but has 8 GiB",
@@ -57,6 +57,27 @@ fn the_profiles_of_a_lost_server_share_the_room_that_exists() {
     ] {
         let parsed = Cluster::parse(cluster);
         assert_eq!(show(parsed.fleet().decide(&lost("s1", Verdict::Lost), &[].into())), expected, "{cluster}");
+    }
+}
+
+#[test]
+fn a_takeover_stops_profiles_of_a_lower_priority_if_nothing_else_fits() {
+    for (cluster, expected) in [
+        ("y1 gib=8, a s1 gib=8, b y1 gib=4 low, c y1 gib=4 low", "a y1 without b c"),
+        ("y1 gib=8, a s1 gib=4, b y1 gib=5 low, c y1 gib=1 low", "a y1 without b"),
+        ("y1 gib=8, y2 gib=8, a s1 gib=8 high, b y1 gib=1, c y2 gib=1 low", "a y2 without c"),
+        ("y1, a s1 apart=g, b y1 apart=g low", "a y1 without b"),
+        ("y1 gib=8, y2 gib=8, a s1 gib=8, b y1 gib=1 low", "a y2"),
+        ("y1 gib=8, a s1 gib=8, b y1 gib=1", "stays"),
+        ("y1 gib=8, a s1 gib=8, b y1 gib=1 low, c y1 gib=1", "stays"),
+        ("y1 gib=8, a s1 gib=8, b y1 gib=1 low maintenance", "stays"),
+        ("y1 gib=8, a s1 gib=8, b y1 gib=1 low vm", "stays"),
+        ("y1 gib=8, a s1 gib=8, b y1 gib=1 low, c s2 after=b", "stays"),
+    ] {
+        let parsed = Cluster::parse(cluster);
+        let decisions = parsed.fleet().decide(&lost("s1", Verdict::Lost), &[].into());
+        let found = if decisions[0].target.is_err() { "stays".to_owned() } else { show(decisions) };
+        assert_eq!(found, expected, "{cluster}");
     }
 }
 
@@ -151,12 +172,15 @@ proptest! {
         let fleet = cluster.fleet();
         let decisions = fleet.decide(&lost(victim, Verdict::Lost), &[].into());
         let uncovered = fleet.coverage(&[].into(), |_| None).unwrap().uncovered;
-        for Decision { profile, target } in &decisions {
+        let is_preempted = |other: &Profile| decisions.iter().any(|decision| decision.preempts.contains(&other));
+        for Decision { profile, target, preempts } in &decisions {
+            let beside = || decisions.iter().filter(|other| other.target == *target).map(|other| priority_of(other.profile));
+            prop_assert!(preempts.iter().all(|victim| Some(priority_of(victim)) > beside().min()));
             let Ok(target) = *target else {
                 prop_assert!(uncovered.iter().any(|entry| entry.profile == profile.name), "{} was covered", profile.name);
                 continue;
             };
-            let residents = cluster.profiles.iter().filter(|other| server_of(other) == Some(target));
+            let residents = cluster.profiles.iter().filter(|other| server_of(other) == Some(target) && !is_preempted(other));
             let arrivals = decisions.iter().filter(|other| other.target == Ok(target)).map(|other| other.profile);
             let together: Vec<&Profile> = residents.chain(arrivals).collect();
             let declared: u64 = together.iter().copied().map(memory_of).sum();

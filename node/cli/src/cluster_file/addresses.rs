@@ -4,7 +4,6 @@
 //! * An address that was allocated from an `ip_pool` is not a difference.
 //! * Both settings belong to the profile even if an updating template manages the vNIC. A separate call then sets them.
 
-use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
 use prost_types::FieldMask;
@@ -17,14 +16,6 @@ use super::context::{Context, Edits};
 use super::entries::{Profile, Vnic};
 use super::step::differences;
 
-/// Whether the file gives any vNIC an address that it does not have yet.
-pub fn gives_address(wanted: &Profile, before: Option<&Profile>) -> bool {
-    wanted.vnic.iter().flatten().any(|(name, vnic)| {
-        let present = before.and_then(|it| it.vnic.as_ref()?.get(name)?.address.as_ref());
-        vnic.address.iter().flatten().any(|address| present.is_none_or(|it| !it.contains(address)))
-    })
-}
-
 /// The name of the device of vNIC `name` in `profile`.
 pub fn device_name(profile: &Name, name: &Name, vnic: &Vnic) -> String {
     vnic.device_name.as_deref().unwrap_or(name.as_str()).replace("{profile}", profile.as_str())
@@ -34,11 +25,7 @@ pub fn device_name(profile: &Name, name: &Name, vnic: &Vnic) -> String {
 /// with neither for managed vNICs. The calls for managed vNICs are added to `edits`.
 pub fn resolve(context: &Context<'_>, edits: &mut Edits) -> Profile {
     let mut profile = context.wanted.clone();
-    let mut vnics: Vec<_> = profile.vnic.iter_mut().flatten().collect();
-    // A new profile is allocated the lowest addresses. Moving the highest first frees them for its other vNICs.
-    let is_pooled = |address: &HostAddress| context.pools.values().any(|it| it.contains(*address));
-    vnics.sort_by_key(|(_, it)| Reverse(it.address.iter().flatten().copied().filter(is_pooled).max()));
-    for (name, vnic) in vnics {
+    for (name, vnic) in profile.vnic.iter_mut().flatten() {
         let present = context.before.and_then(|it| it.vnic.as_ref()?.get(name));
         let managed = context.updating().and_then(|it| it.vnic.get(name));
         // The addresses of a managed vNIC change with its template's pools, without a call.

@@ -13,7 +13,6 @@ use super::context::{Context, Edits};
 use super::entries::{Profile, Template};
 use super::step::differences;
 
-/// Runs after the edits of adapters, because a mount needs its vHBA.
 pub fn plan(context: &Context<'_>, edits: &mut Edits) {
     let before = before(context);
     let after = after(context, before.clone());

@@ -1,32 +1,29 @@
 //! `apply`: makes the cluster match a file.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::io::Read;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-use serde_json::json;
+use prost::Message;
 use tonic::Code;
 use twinrail_proto::domain::Name;
-use twinrail_proto::grpc::json::to_json;
-use twinrail_proto::grpc::v1;
+use twinrail_proto::grpc::{MAX_CONFIGURATION, v1};
 
-use super::check::{check, referred};
+use super::check::check;
 use super::plan::plan;
 use super::present::Present;
+use super::report::Report;
 use super::secrets::take_secrets;
-use super::step::{Change, Difference, Step};
-use super::{ClusterFile, Failure, defaults, format, placement, prune};
-use crate::Format;
+use super::step::{Step, api_name};
+use super::{ClusterFile, Failure, defaults, format, placement};
 use crate::commands::follow_all;
-use crate::confirm::{describe, is_refused};
+use crate::confirm::is_refused;
 use crate::failure::problems_of;
-use crate::output::{print_json, say};
-use crate::session::Session;
-use crate::text::NOTHING;
+use crate::session::{Session, host_name};
 
-/// Maximum number of remaining steps to list after a failure.
-const NAMED: usize = 3;
+/// How often a file is planned while other clients change its resources.
+const ATTEMPTS: usize = 4;
 
 #[derive(Args, Debug)]
 pub struct Apply {
@@ -36,7 +33,8 @@ pub struct Apply {
     /// After making changes, wait until all deployed profiles are ready.
     #[arg(long)]
     wait: bool,
-    /// Also delete the resources that the file neither lists nor needs. A deployed profile is never deleted.
+    /// Also delete the unused resources that this file has listed before and lists no longer. A deployed profile is never
+    /// deleted.
     #[arg(long)]
     prune: bool,
     /// Exit with status 4 if the cluster differed from the file. With --dry-run, this detects drift.
@@ -47,55 +45,97 @@ pub struct Apply {
 impl Apply {
     pub async fn run(self, session: &Session) -> Result<(), Failure> {
         if session.has_own_request_id() {
-            let why = "`apply` does not support --request-id because it makes several changes; to retry safely, \
-                apply the file again";
+            let why = "`apply` does not support --request-id; to retry safely, apply the file again";
             return Err(Failure::Usage(why.to_owned()));
         }
-        let (source, bytes) = read(&self.file)?;
-        let mut file = format::parse(&bytes, &source).map_err(Failure::Usage)?;
+        let (shown, bytes) = read(&self.file)?;
+        let file = format::parse(&bytes, &shown).map_err(Failure::Usage)?;
+        let mut attempts = 1;
+        let report = loop {
+            match self.attempt(session, file.clone(), &shown).await {
+                Err(Failure::Refused(status)) if status.code() == Code::Aborted && attempts < ATTEMPTS => attempts += 1,
+                result => break result?,
+            }
+        };
+        report.print(session);
+        follow_all(session, self.wait, |_| true).await?;
+        if self.exit_code && report.has_differed() { Err(Failure::Differed) } else { Ok(()) }
+    }
+
+    /// Fails with ABORTED if a resource that it would change has been modified since it was read.
+    async fn attempt(&self, session: &Session, mut file: ClusterFile, shown: &str) -> Result<Report, Failure> {
         let present = Present::read(session, false).await?;
         give_ports(&mut file, &present);
         let described = present.describe()?;
         let omissions = defaults::complete(&mut file, &described);
         if !omissions.is_empty() {
-            return Err(wrong(&source, omissions));
+            return Err(wrong(shown, omissions));
         }
-        let mut steps = steps(&file, &present, &described).map_err(|problems| wrong(&source, problems))?;
-        let references = referred(&[&described, &file]);
-        if self.prune {
-            steps.extend(prune::steps(&steps, &present, &references).map_err(|problems| wrong(&source, problems))?);
+        let mut steps = steps(&file, &present, &described).map_err(|problems| wrong(shown, problems))?;
+        let request = self.request(session, &file, &mut steps, &present, shown)?;
+        let mut preview = v1::ApplyConfigurationResponse::default();
+        if self.prune || !request.resources.is_empty() {
+            preview = request.send(session, true).await?;
         }
-        let previews = try_all(session, &steps, &references).await?.map_err(|problems| wrong(&source, problems))?;
-        check_disruptions(session, &previews, &source)?;
-        let mut report = Report { json: session.format() == Format::Json, previews, ..Report::default() };
-        let done = perform(session, &steps, &mut report).await;
-        report.end(session.dry_run(), done.is_ok());
-        if !steps.is_empty() {
-            let followed = follow_all(session, self.wait && done.is_ok(), |_| true).await;
-            done.and(followed)?;
+        let mut plan = preview.outcome.unwrap_or_default();
+        check_disruptions(session, &plan, shown)?;
+        // An unchanged file is sent too, so that the cluster records what it lists.
+        if !session.dry_run() && !(request.resources.is_empty() && request.message.source.is_empty()) {
+            let done = request.send(session, false).await?.outcome.unwrap_or_default();
+            // Only a preview asks the arrays.
+            plan = v1::Outcome { warnings: plan.warnings, ..done };
+            session.warn(&plan);
         }
-        let has_differed = steps.iter().any(|step| step.change != Change::Unchanged);
-        if self.exit_code && has_differed { Err(Failure::Differed) } else { Ok(()) }
+        Ok(Report::new(steps, plan, preview.kept))
+    }
+
+    /// Takes the calls out of the steps.
+    fn request<'a>(
+        &self,
+        session: &Session,
+        file: &ClusterFile,
+        steps: &mut [Step],
+        present: &Present,
+        shown: &'a str,
+    ) -> Result<Request<'a>, Failure> {
+        let (mut resources, mut changes) = (Vec::new(), Vec::new());
+        for step in steps.iter_mut() {
+            resources.extend(step.calls.iter().map(|_| step.resource.clone()));
+            changes.extend(step.calls.drain(..).map(|call| call.into_change(present)));
+        }
+        let message = v1::ApplyConfigurationRequest {
+            changes,
+            source: self.source(file),
+            listed: steps.iter().filter_map(|step| api_name(&step.resource)).collect(),
+            prune: self.prune,
+            planned_revision: present.revision,
+            force: session.force(),
+            request_id: uuid::Uuid::new_v4().to_string(),
+            validate_only: false,
+        };
+        let problem = match message.encoded_len() {
+            _ if self.prune && message.listed.is_empty() => {
+                "the file is empty, so --prune would delete everything".into()
+            }
+            size if size > MAX_CONFIGURATION => format!("its changes exceed {} MiB; split it", MAX_CONFIGURATION >> 20),
+            _ => return Ok(Request { message, resources, file: shown }),
+        };
+        Err(wrong(shown, vec![problem]))
+    }
+
+    /// What makes two runs apply the same file. A pipe has no path, so two teams' pipes never count as one file.
+    fn source(&self, file: &ClusterFile) -> String {
+        let of_path = || {
+            let path = self.file.canonicalize().ok().filter(|path| self.file != Path::new("-") && path.is_file())?;
+            Some(format!("{}:{}", host_name(), path.to_string_lossy().escape_debug()))
+        };
+        file.name.as_ref().map(Name::to_string).or_else(of_path).unwrap_or_default()
     }
 }
 
-/// The previews of each step's calls, by the step's resource.
-type Previews = BTreeMap<String, Vec<v1::Outcome>>;
-
-/// Combines the disruptions and warnings of several calls.
-fn as_plan<'a>(previews: impl Iterator<Item = &'a v1::Outcome>) -> v1::Outcome {
-    let mut plan = v1::Outcome::default();
-    for preview in previews {
-        plan.disruptions.extend_from_slice(&preview.disruptions);
-        plan.warnings.extend_from_slice(&preview.warnings);
-    }
-    plan
-}
-
-/// Prompts once for the whole file, and fails before any change if a step is blocked.
-fn check_disruptions(session: &Session, previews: &Previews, source: &str) -> Result<(), Failure> {
-    let plan = as_plan(previews.values().flatten());
-    if is_refused(&plan) && !session.dry_run() {
+/// Prompts once for the whole file, and fails if the change is blocked.
+fn check_disruptions(session: &Session, plan: &v1::Outcome, source: &str) -> Result<(), Failure> {
+    if is_refused(plan) && !session.dry_run() {
         let blockers: String =
             plan.disruptions.iter().filter(|it| it.blocking).map(|it| format!("\n  {}", it.text)).collect();
         let advice = "Resolve this and try again, or use --force";
@@ -103,7 +143,7 @@ fn check_disruptions(session: &Session, previews: &Previews, source: &str) -> Re
             "{source}: a change is blocked; nothing was changed{blockers}\n{advice}"
         )));
     }
-    if session.is_interactive() { session.confirm(&plan) } else { Ok(()) }
+    if session.is_interactive() { session.confirm(plan) } else { Ok(()) }
 }
 
 /// Returns the file's display name and contents.
@@ -155,172 +195,47 @@ fn steps(file: &ClusterFile, present: &Present, described: &ClusterFile) -> Resu
     }
 }
 
-/// Validates each step with a dry run. Errors are ignored for steps that depend on an earlier call; `check` has already
-/// verified their references.
-async fn try_all(
-    session: &Session,
-    steps: &[Step],
-    references: &BTreeMap<String, BTreeSet<String>>,
-) -> Result<Result<Previews, Vec<String>>, Failure> {
-    let mut problems = Vec::new();
-    let mut previews = Previews::new();
-    let mut changed = BTreeSet::new();
-    for step in steps {
-        let waits = match step.change {
-            Change::Deleted => references.values().any(|used| used.contains(&step.resource)),
-            _ => waits(&step.resource, references, &changed),
-        };
-        for (position, call) in step.calls.iter().enumerate() {
-            let waits = waits || step.calls[..position].iter().any(|earlier| call.may_need(earlier));
-            match call.clone().send(session, true).await.map_err(Failure::from) {
-                Err(Failure::Refused(status)) if waits || status.code() == Code::NotFound => {}
-                Err(Failure::Refused(status)) => {
-                    problems.extend(problems_of(&status).into_iter().map(|it| format!("{}: {it}", step.resource)));
-                }
-                Err(failure) => return Err(failure),
-                Ok(plan) => previews.entry(step.resource.clone()).or_default().push(plan),
+/// All steps as one call.
+struct Request<'a> {
+    message: v1::ApplyConfigurationRequest,
+    /// The resource of each change.
+    resources: Vec<String>,
+    file: &'a str,
+}
+
+impl Request<'_> {
+    async fn send(&self, session: &Session, validate_only: bool) -> Result<v1::ApplyConfigurationResponse, Failure> {
+        let message = v1::ApplyConfigurationRequest { validate_only, ..self.message.clone() };
+        match session.configuration().apply_configuration(session.ask(message)).await {
+            Ok(response) => Ok(response.into_inner()),
+            Err(status) if status.code() == Code::Aborted => Err(status.into()),
+            Err(status) if is_refusal(status.code()) => {
+                Err(wrong(self.file, problems_of(&status).iter().map(|problem| self.locate(problem)).collect()))
             }
+            Err(status) if validate_only => Err(status.into()),
+            Err(status) => Err(Failure::Stopped(format!(
+                "{}: {}; either all changes were made or none, so apply the file again",
+                self.file,
+                status.message()
+            ))),
         }
-        changed.extend((step.change != Change::Unchanged).then(|| step.resource.clone()));
     }
-    Ok(if problems.is_empty() { Ok(previews) } else { Err(problems) })
-}
 
-/// Whether `resource` depends on a changed resource. Pools depend on each other because ranges must not overlap.
-fn waits(resource: &str, references: &BTreeMap<String, BTreeSet<String>>, changed: &BTreeSet<String>) -> bool {
-    let beside = resource.starts_with("pool ") && changed.iter().any(|it| it.starts_with("pool "));
-    let mut named = references.get(resource).into_iter().flatten();
-    beside || named.any(|it| changed.contains(it) || waits(it, references, changed))
-}
-
-async fn perform(session: &Session, steps: &[Step], report: &mut Report) -> Result<(), Failure> {
-    for (position, step) in steps.iter().enumerate() {
-        if !session.dry_run() {
-            take(session, step).await.map_err(|(done, why)| stopped(done, why, &steps[position..]))?;
-        }
-        report.tell(step);
-    }
-    Ok(())
-}
-
-/// Executes a step. An error includes the number of completed calls.
-async fn take(session: &Session, step: &Step) -> Result<(), (usize, Failure)> {
-    for (done, call) in step.calls.iter().enumerate() {
-        session.warn(&call.clone().send(session, false).await.map_err(|why| (done, why.into()))?);
-    }
-    Ok(())
-}
-
-/// `left` starts with the failed step, of which `done` calls completed.
-fn stopped(done: usize, why: Failure, left: &[Step]) -> Failure {
-    let state = match &why {
-        _ if done > 0 => Some("partly done"),
-        Failure::Unreachable(none) if none.sent => Some("outcome unknown"),
-        _ => None,
-    };
-    let why = match why {
-        Failure::Refused(status) => problems_of(&status).join("; "),
-        Failure::Unreachable(none) => {
-            let tried: Vec<String> =
-                none.tried.iter().map(|(endpoint, reason)| format!("{endpoint}: {reason}")).collect();
-            format!("no director can be reached: {}", tried.join(", "))
-        }
-        Failure::Usage(why) | Failure::Stopped(why) | Failure::NotInForce(why) => why,
-        Failure::Declined | Failure::Differed | Failure::AlreadyDone(_) => unreachable!("steps only make calls"),
-    };
-    let failed = &left[0].resource;
-    let begun = state.map(|state| format!("\n{state}: {failed}")).unwrap_or_default();
-    let untouched = left.iter().skip(usize::from(state.is_some())).filter(|it| !it.calls.is_empty());
-    let names: Vec<&str> = untouched.map(|it| it.resource.as_str()).collect();
-    let others = names.len().saturating_sub(NAMED);
-    let others = if others > 0 { format!(" and {others} more") } else { String::new() };
-    let not_done = match &names[..names.len().min(NAMED)] {
-        [] => String::new(),
-        names => format!("\nnot done: {}{others}", names.join(", ")),
-    };
-    Failure::Stopped(format!("{failed}: {why}{begun}{not_done}\nfix the problem and apply the file again to continue"))
-}
-
-/// A line for each field.
-pub fn fields(differences: &[Difference]) -> String {
-    let text = |Difference { field, before, after }: &Difference| {
-        let [before, after] = [before, after].map(|it| it.as_deref().unwrap_or(NOTHING));
-        format!("\n           {field}: {before} -> {after}")
-    };
-    differences.iter().map(text).collect()
-}
-
-/// Prints a line per resource as it is applied, or one JSON array at the end.
-#[derive(Default)]
-struct Report {
-    json: bool,
-    previews: Previews,
-    items: Vec<serde_json::Value>,
-    /// Created, updated, unchanged, deleted.
-    counts: [usize; 4],
-}
-
-impl Report {
-    fn tell(&mut self, step: &Step) {
-        let (place, change) = match step.change {
-            Change::Created => (0, "created"),
-            Change::Updated => (1, "updated"),
-            Change::Unchanged => (2, "unchanged"),
-            Change::Deleted => (3, "deleted"),
+    /// Replaces the position of a change with its resource.
+    fn locate(&self, problem: &str) -> String {
+        let located = || {
+            let (position, rest) = problem.strip_prefix("changes[")?.split_once("].")?;
+            Some(format!("{}: {rest}", self.resources.get(position.parse::<usize>().ok()?)?))
         };
-        self.counts[place] += 1;
-        if self.json {
-            let field = |it: &Difference| json!({ "field": it.field, "before": it.before, "after": it.after });
-            let fields: Vec<_> = step.differences.iter().map(field).collect();
-            let mut item = json!({ "resource": step.resource, "change": change, "fields": fields });
-            let plan = as_plan(self.previews.get(&step.resource).into_iter().flatten());
-            for (key, found) in [("disruptions", plan.disruptions), ("warnings", plan.warnings)] {
-                if !found.is_empty() {
-                    item[key] = found.iter().map(to_json).collect();
-                }
-            }
-            self.items.push(item);
-            return;
-        }
-        say(format_args!("{change:9}  {}{}", step.resource, fields(&step.differences)));
-    }
-
-    fn end(self, dry_run: bool, whole: bool) {
-        let [created, updated, unchanged, deleted] = self.counts;
-        let pruned = if deleted > 0 { format!(", {deleted} deleted") } else { String::new() };
-        let impact = describe(&as_plan(self.previews.values().flatten()), usize::MAX);
-        if dry_run && !self.json && !impact.is_empty() {
-            say(format_args!("\n{impact}"));
-        }
-        match (dry_run, created + updated + deleted) {
-            _ if self.json => print_json(&self.items.into()),
-            (true, 0) => say("\nnothing would change"),
-            (true, _) => say("\ndry run: nothing was changed"),
-            (false, 0) if whole => say("\nnothing changed: the cluster already matches the file"),
-            (false, _) => say(format_args!("\n{created} created, {updated} updated, {unchanged} unchanged{pruned}")),
-        }
+        located().unwrap_or_else(|| problem.to_owned())
     }
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn what_was_begun_is_told_from_what_was_not() {
-        let step = |name: &str| {
-            Step::new(
-                name.to_owned(),
-                Change::Updated,
-                vec![super::super::calls::Call::UpdateLan(v1::Lan::default()); 2],
-            )
-        };
-        let left = [step("profile web-1"), step("profile web-2")];
-        let text = |done| match stopped(done, Failure::Usage("the pool is empty".to_owned()), &left) {
-            Failure::Stopped(text) => text,
-            _ => unreachable!("it stopped"),
-        };
-        assert!(text(0).contains("empty\nnot done: profile web-1, profile web-2\n"), "{}", text(0));
-        assert!(text(1).contains("\npartly done: profile web-1\nnot done: profile web-2\n"), "{}", text(1));
-    }
+/// Whether a call that has ended with this code has certainly changed nothing.
+fn is_refusal(code: Code) -> bool {
+    use Code::*;
+    matches!(
+        code,
+        InvalidArgument | NotFound | AlreadyExists | FailedPrecondition | ResourceExhausted | PermissionDenied
+    )
 }

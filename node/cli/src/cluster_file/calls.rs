@@ -1,12 +1,14 @@
-//! The API calls that make a cluster match the file.
+//! The changes that make a cluster match the file.
+
+use std::collections::BTreeMap;
 
 use prost_types::FieldMask;
-use tonic::Status;
-use twinrail_proto::domain::ResourceKind;
+use twinrail_proto::domain::Name;
 use twinrail_proto::grpc::update::changes;
 use twinrail_proto::grpc::v1;
+use twinrail_proto::grpc::v1::configuration_change::Change;
 
-use crate::session::Session;
+use super::present::Present;
 
 /// Create calls take the new resource's short name. All other names are full resource names.
 #[derive(Clone, Debug, PartialEq)]
@@ -38,104 +40,86 @@ pub enum Call {
         name: String,
         server: String,
     },
-    Delete {
-        kind: ResourceKind,
-        name: String,
-        etag: String,
-    },
 }
 
 impl Call {
-    /// Whether the call may be valid only after an earlier call for the same profile: a mount needs its vHBA and LUN.
-    pub fn may_need(&self, earlier: &Self) -> bool {
-        matches!((self, earlier), (Self::UpdateProfile(_), Self::CreateVhba(..) | Self::UpdateVhba(_)))
-    }
-
-    /// Sends the call. Request fields that are not set here keep their defaults.
-    #[allow(clippy::needless_update)]
-    pub async fn send(self, session: &Session, validate_only: bool) -> Result<v1::Outcome, Status> {
-        let (request_id, force) = (uuid::Uuid::new_v4().to_string(), session.force());
-        macro_rules! send {
-            ($client:ident.$method:ident($Request:ident { $($field:ident),* })) => {{
-                let request = v1::$Request { $($field: $field.into(),)* request_id, validate_only, ..Default::default() };
-                session.$client().$method(session.ask(request)).await?.into_inner().outcome
-            }};
+    /// The mask of an update lists only the changed fields, which preserves those that this client does not know.
+    pub fn into_change(self, present: &Present) -> v1::ConfigurationChange {
+        macro_rules! request {
+            ($Change:ident($Request:ident { $($field:ident),* })) => {
+                Change::$Change(Box::new(v1::$Request { $($field: $field.into(),)* ..Default::default() }))
+            };
         }
-        // The mask lists only changed fields, which preserves fields that this client does not know.
         macro_rules! update {
-            ($client:ident: $get:ident($Get:ident), $update:ident($Update:ident { $one:ident $(, $force:ident)? })) => {{
-                let request = v1::$Get { name: $one.name.clone(), ..Default::default() };
-                let present = session.$client().$get(session.ask(request)).await?.into_inner();
-                let update_mask = changes(&present, &$one);
-                send!($client.$update($Update { $one, update_mask $(, $force)? }))
+            ($Change:ident($Request:ident { $one:ident }), $before:expr) => {{
+                let update_mask = $before.map(|before| changes(before, &$one));
+                request!($Change($Request { $one, update_mask }))
             }};
         }
-        let outcome = match self {
-            Self::CreateLan(lan_id, lan) => send!(lans.create_lan(CreateLanRequest { lan_id, lan })),
-            Self::UpdateLan(lan) => update!(lans: get_lan(GetLanRequest), update_lan(UpdateLanRequest { lan })),
-            Self::CreateSan(san_id, san) => send!(sans.create_san(CreateSanRequest { san_id, san })),
-            Self::UpdateSan(san) => update!(sans: get_san(GetSanRequest), update_san(UpdateSanRequest { san, force })),
-            Self::CreatePool(pool_id, pool) => send!(pools.create_pool(CreatePoolRequest { pool_id, pool })),
-            Self::UpdatePool(pool) => update!(pools: get_pool(GetPoolRequest), update_pool(UpdatePoolRequest { pool })),
+        let change = match self {
+            Self::CreateLan(lan_id, lan) => request!(CreateLan(CreateLanRequest { lan_id, lan })),
+            Self::UpdateLan(lan) => update!(UpdateLan(UpdateLanRequest { lan }), find(&present.lans, &lan.name)),
+            Self::CreateSan(san_id, san) => request!(CreateSan(CreateSanRequest { san_id, san })),
+            Self::UpdateSan(san) => update!(UpdateSan(UpdateSanRequest { san }), find(&present.sans, &san.name)),
+            Self::CreatePool(pool_id, pool) => request!(CreatePool(CreatePoolRequest { pool_id, pool })),
+            Self::UpdatePool(pool) => update!(UpdatePool(UpdatePoolRequest { pool }), find(&present.pools, &pool.name)),
             Self::CreateQosPolicy(qos_policy_id, qos_policy) => {
-                send!(qos_policies.create_qos_policy(CreateQosPolicyRequest { qos_policy_id, qos_policy }))
+                request!(CreateQosPolicy(CreateQosPolicyRequest { qos_policy_id, qos_policy }))
             }
             Self::UpdateQosPolicy(qos_policy) => {
-                update!(qos_policies: get_qos_policy(GetQosPolicyRequest), update_qos_policy(UpdateQosPolicyRequest { qos_policy }))
+                let before = find(&present.qos_policies, &qos_policy.name);
+                update!(UpdateQosPolicy(UpdateQosPolicyRequest { qos_policy }), before)
             }
             Self::CreateAccessList(access_list_id, access_list) => {
-                send!(access_lists.create_access_list(CreateAccessListRequest { access_list_id, access_list }))
+                request!(CreateAccessList(CreateAccessListRequest { access_list_id, access_list }))
             }
-            Self::UpdateAccessList(access_list) => update!(
-                access_lists: get_access_list(GetAccessListRequest),
-                update_access_list(UpdateAccessListRequest { access_list })
-            ),
+            Self::UpdateAccessList(access_list) => {
+                let before = find(&present.access_lists, &access_list.name);
+                update!(UpdateAccessList(UpdateAccessListRequest { access_list }), before)
+            }
             Self::CreateTemplate(template_id, template) => {
-                send!(templates.create_template(CreateTemplateRequest { template_id, template }))
+                request!(CreateTemplate(CreateTemplateRequest { template_id, template }))
             }
-            Self::UpdateTemplate(template) => update!(
-                templates: get_template(GetTemplateRequest),
-                update_template(UpdateTemplateRequest { template, force })
-            ),
-            Self::CreateProfile(request) => {
-                let request = v1::CreateProfileRequest { request_id, validate_only, ..*request };
-                session.profiles().create_profile(session.ask(request)).await?.into_inner().outcome
+            Self::UpdateTemplate(template) => {
+                update!(UpdateTemplate(UpdateTemplateRequest { template }), find(&present.templates, &template.name))
             }
+            Self::CreateProfile(request) => Change::CreateProfile(request),
             Self::UpdateProfile(profile) => {
                 let profile = *profile;
-                update!(profiles: get_profile(GetProfileRequest), update_profile(UpdateProfileRequest { profile, force }))
-            }
-            Self::UpdateVnicFields(vnic, update_mask) => {
-                send!(vnics.update_vnic(UpdateVnicRequest { vnic, update_mask }))
+                update!(UpdateProfile(UpdateProfileRequest { profile }), find(&present.profiles, &profile.name))
             }
             Self::CreateVnic(parent, vnic_id, vnic) => {
-                send!(vnics.create_vnic(CreateVnicRequest { parent, vnic_id, vnic }))
+                request!(CreateVnic(CreateVnicRequest { parent, vnic_id, vnic }))
             }
-            Self::UpdateVnic(vnic) => update!(vnics: get_vnic(GetVnicRequest), update_vnic(UpdateVnicRequest { vnic })),
+            Self::UpdateVnic(vnic) => {
+                let before =
+                    find(&present.profiles, &vnic.name).and_then(|profile| profile.vnics.get(last(&vnic.name)));
+                update!(UpdateVnic(UpdateVnicRequest { vnic }), before)
+            }
+            Self::UpdateVnicFields(vnic, update_mask) => request!(UpdateVnic(UpdateVnicRequest { vnic, update_mask })),
             Self::CreateVhba(parent, vhba_id, vhba) => {
-                send!(vhbas.create_vhba(CreateVhbaRequest { parent, vhba_id, vhba }))
+                request!(CreateVhba(CreateVhbaRequest { parent, vhba_id, vhba }))
             }
             Self::UpdateVhba(vhba) => {
-                update!(vhbas: get_vhba(GetVhbaRequest), update_vhba(UpdateVhbaRequest { vhba, force }))
+                let before =
+                    find(&present.profiles, &vhba.name).and_then(|profile| profile.vhbas.get(last(&vhba.name)));
+                update!(UpdateVhba(UpdateVhbaRequest { vhba }), before)
             }
             Self::UpdateServer(server) => {
                 let server = *server;
-                update!(servers: get_server(GetServerRequest), update_server(UpdateServerRequest { server, force }))
+                update!(UpdateServer(UpdateServerRequest { server }), find(&present.servers, &server.name))
             }
-            Self::Deploy { name, server } => send!(profiles.deploy_profile(DeployProfileRequest { name, server })),
-            Self::Delete { kind, name, etag } => match kind {
-                ResourceKind::Profile => send!(profiles.delete_profile(DeleteProfileRequest { name, etag })),
-                ResourceKind::Template => send!(templates.delete_template(DeleteTemplateRequest { name, etag })),
-                ResourceKind::Lan => send!(lans.delete_lan(DeleteLanRequest { name, etag })),
-                ResourceKind::San => send!(sans.delete_san(DeleteSanRequest { name, etag })),
-                ResourceKind::QosPolicy => send!(qos_policies.delete_qos_policy(DeleteQosPolicyRequest { name, etag })),
-                ResourceKind::AccessList => {
-                    send!(access_lists.delete_access_list(DeleteAccessListRequest { name, etag }))
-                }
-                ResourceKind::Pool => send!(pools.delete_pool(DeletePoolRequest { name, etag })),
-                _ => unreachable!("a cluster file cannot create a {}", kind.noun()),
-            },
+            Self::Deploy { name, server } => request!(DeployProfile(DeployProfileRequest { name, server })),
         };
-        Ok(outcome.unwrap_or_default())
+        v1::ConfigurationChange { change: Some(change) }
     }
+}
+
+/// The resource with this resource name, or the profile of this adapter.
+fn find<'a, M>(resources: &'a BTreeMap<Name, M>, name: &str) -> Option<&'a M> {
+    resources.get(&Name::new(name.split('/').nth(1)?).ok()?)
+}
+
+fn last(name: &str) -> &str {
+    name.rsplit('/').next().unwrap_or(name)
 }

@@ -4,56 +4,38 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use twinrail_proto::domain::{Name, ResourceKind};
 
+use super::ClusterFile;
 use super::adapters::{Adapter, adapters_of};
 use super::entries::{Vhba, Vnic};
+use super::placement::has_been_deployed;
 use super::present::Present;
-use super::{ClusterFile, dependencies};
 use crate::failure::closest;
+
+/// Each compares a name with all others.
+const MAX_SUGGESTIONS: usize = 20;
 
 /// Returns all problems. `described` is `present` in the file's representation.
 pub fn check(file: &ClusterFile, present: &Present, described: &ClusterFile) -> Vec<String> {
-    let mut problems = Vec::new();
+    let (mut problems, mut names) = (Vec::new(), BTreeMap::new());
     let servers = file.server.keys().map(|name| (format!("server {name}"), ResourceKind::Server, name));
     // The first server of a deployed profile may have been deleted since.
-    let deployed = present.profiles.iter().filter(|(_, profile)| profile.binding.is_some());
+    let deployed = present.profiles.iter().filter(|(_, profile)| has_been_deployed(profile));
     let settled: BTreeSet<String> = deployed.map(|(name, _)| format!("deployment {name}: deploy_to")).collect();
     for (place, kind, name) in
         references(file).into_iter().chain(servers).filter(|(place, ..)| !settled.contains(place))
     {
-        let known = known(kind, file, present);
-        if !known.contains(&name.to_string()) {
-            let meant = closest(name.as_str(), &known);
+        let known = names.entry(kind).or_insert_with(|| known(kind, file, present));
+        if known.binary_search(&name.to_string()).is_err() {
+            let meant = (problems.len() < MAX_SUGGESTIONS).then(|| closest(name.as_str(), known)).flatten();
             let meant = meant.map(|meant| format!("; did you mean '{meant}'?")).unwrap_or_default();
             let scope = if kind == ResourceKind::Server { "" } else { "in the file or " };
             problems.push(format!("{place}: there is no {} '{name}' {scope}in the cluster{meant}", kind.noun()));
         }
     }
-    problems.extend(dependencies::cycle(file, described));
     problems.extend(twice::<Vnic>(file, described));
     problems.extend(twice::<Vhba>(file, described));
     problems.extend(ip_twice(file, described));
     problems
-}
-
-/// Maps each resource to the resources that it references, all in the form `pool macs`.
-pub fn referred(files: &[&ClusterFile]) -> BTreeMap<String, BTreeSet<String>> {
-    let mut all: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
-    for (place, kind, name) in files.iter().flat_map(|it| references(it)) {
-        let resource = place.split(':').next().unwrap_or_default().to_owned();
-        all.entry(resource).or_default().insert(format!("{} {name}", section(kind)));
-    }
-    all
-}
-
-/// The name of the file's section for this kind, with which the names of steps begin.
-pub fn section(kind: ResourceKind) -> &'static str {
-    match kind {
-        ResourceKind::Lan => "lan",
-        ResourceKind::San => "san",
-        ResourceKind::QosPolicy => "qos",
-        ResourceKind::AccessList => "access_list",
-        other => other.noun(),
-    }
 }
 
 /// A reference's location in the file, and its target's type and name.
@@ -84,7 +66,6 @@ fn references(file: &ClusterFile) -> Vec<Reference<'_>> {
         let place = format!("profile {name}");
         if let Some(server) = &profile.deploy_to {
             all.push((format!("deployment {name}: deploy_to"), ResourceKind::Server, server));
-            all.push((format!("deployment {name}"), ResourceKind::Profile, name));
         }
         all.extend(profile.template.iter().map(|it| (format!("{place}: template"), ResourceKind::Template, it)));
         all.extend(
@@ -132,10 +113,10 @@ fn ip_twice(file: &ClusterFile, described: &ClusterFile) -> Vec<String> {
     problems
 }
 
-/// The names of this resource type in the cluster or the file.
+/// The sorted names of this resource type in the cluster or the file.
 fn known(kind: ResourceKind, file: &ClusterFile, present: &Present) -> Vec<String> {
     fn names<A, B>(file: &BTreeMap<Name, A>, present: &BTreeMap<Name, B>) -> Vec<String> {
-        file.keys().chain(present.keys()).map(Name::to_string).collect()
+        BTreeSet::from_iter(file.keys().chain(present.keys())).into_iter().map(Name::to_string).collect()
     }
     match kind {
         ResourceKind::Lan => names(&file.lan, &present.lans),

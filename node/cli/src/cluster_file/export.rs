@@ -67,7 +67,7 @@ pub fn file_of(mut described: ClusterFile, identities: bool) -> ClusterFile {
         profile.vnic = Some(vnic).filter(|it| !it.is_empty() || none_at_all);
         profile.vhba = Some(vhba).filter(|it| !it.is_empty());
     }
-    super::on_failure::state_in_export(&mut described);
+    super::omitted::state_in_export(&mut described);
     if !identities {
         // Two clusters with the same ranges would allocate duplicate identities.
         described.pool.clear();

@@ -2,14 +2,14 @@
 //!
 //! ```text
 //!   export:  present ──describe──▶ ClusterFile ──format──▶ text
-//!   apply:   text ──format──▶ ClusterFile ─┬─ check ─▶ plan ──▶ steps ──▶ calls
+//!   apply:   text ──format──▶ ClusterFile ─┬─ check ─▶ plan ──▶ steps ──▶ one request
 //!            present ──describe────────────┘
 //! ```
 //!
 //! * The same state gives the same text, byte for byte.
 //! * Applying a text twice changes nothing the second time.
-//! * A resource, adapter, mount, uplink or disk that is not in the file stays, unless `prune` deletes the resource.
-//!   A section that is in the file is complete.
+//! * A resource, adapter, mount, uplink or disk that is not in the file stays. Pruning deletes only resources that the
+//!   same file has listed. A section that is in the file is complete.
 
 mod adapters;
 mod addresses;
@@ -19,16 +19,15 @@ mod calls;
 mod check;
 mod context;
 mod defaults;
-mod dependencies;
 mod entries;
 mod export;
 mod format;
-mod on_failure;
+mod omitted;
 mod placement;
 mod plan;
 mod present;
 mod profiles;
-mod prune;
+mod report;
 mod secrets;
 mod step;
 #[cfg(test)]

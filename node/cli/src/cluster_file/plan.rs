@@ -1,27 +1,17 @@
-//! The planner: a pure function from the file and the present cluster to steps, ordered so that every reference
-//! resolves.
-//!
-//! ```text
-//!   LANs, SANs, pools, QoS policies, new templates ─▶ profiles with fixed identities ─▶ changed templates ─▶ the rest
-//! ```
-//!
-//! Access lists, and the pools that a LAN or SAN allows, come before everything else.
-//! Fixed identities are thus reserved before any are allocated, unless a template change adds the adapter.
-//! A profile that another one starts after comes before that one in any case.
+//! The planner: a pure function from the file and the present cluster to steps. The directors put them in order.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
 use twinrail_proto::domain::Name;
 
 use super::ClusterFile;
-use super::addresses::gives_address;
 use super::calls::Call;
 use super::context::{Context, Templates};
-use super::entries::{AccessList, Lan, Pool, Profile, Qos, San, Secrets, Template};
+use super::entries::{AccessList, Lan, Pool, Qos, San, Secrets, Template};
 use super::present::Present;
-use super::step::{Change, Step, differences};
-use super::{dependencies, profiles};
+use super::profiles;
+use super::step::{Change, Step, differences, only_in_cluster};
 
 /// Returns all steps or all problems. `secrets` has the secrets of new CHAP users, by SAN.
 pub fn plan(
@@ -30,32 +20,13 @@ pub fn plan(
     described: &ClusterFile,
     secrets: &BTreeMap<Name, Secrets>,
 ) -> Result<Vec<Step>, Vec<String>> {
-    let file = &super::on_failure::complete(file, described);
+    let file = &super::omitted::complete(file, described);
     let mut pools = file.pool.clone();
     keep(&mut pools, &described.pool);
     let mut planner = Planner { present, described, pools, steps: Vec::new(), problems: Vec::new() };
-    planner.networks(file, secrets);
-    let templates = merged_templates(file, described);
-    planner.templates(file, |name| !described.template.contains_key(name));
-    let takes = |name: &Name, profile: &Profile| profiles::takes_identities(profile, described.profile.get(name));
-    let (mut with_identities, mut others): (Vec<_>, Vec<_>) = file.profile.iter().partition(|(name, profile)| {
-        let template = described.profile.get(*name).unwrap_or(profile).template.as_ref();
-        let template = template.and_then(|it| Some([described.template.get(it)?, &templates[it]]));
-        let waits = template.is_some_and(|it| profiles::waits_for(profile, described.profile.get(*name), it));
-        takes(name, profile) && !waits
-    });
-    // A profile with a fixed MAC may still be allocated an IP address that the file gives to another profile.
-    let order = |(name, it): &(&Name, &Profile)| (!gives_address(it, described.profile.get(*name)), !takes(name, it));
-    with_identities.sort_by_key(order);
-    planner.profiles(with_identities, &templates);
-    others.sort_by_key(order);
-    planner.templates(file, |name| described.template.contains_key(name));
-    planner.profiles(others, &templates);
-    if planner.problems.is_empty() {
-        Ok(dependencies::order(planner.steps, file, described))
-    } else {
-        Err(planner.problems)
-    }
+    planner.resources(file, secrets);
+    planner.profiles(file, &merged_templates(file, described));
+    if planner.problems.is_empty() { Ok(planner.steps) } else { Err(planner.problems) }
 }
 
 /// The templates as they will be after the file is applied.
@@ -72,6 +43,13 @@ fn keep<K: Clone + Ord, T: Clone>(wanted: &mut BTreeMap<K, T>, before: &BTreeMap
     for (name, value) in before {
         wanted.entry(name.clone()).or_insert_with(|| value.clone());
     }
+}
+
+/// What `Section::keep` has added to the entry. A SAN without masks is one from a file without identities.
+fn kept_entries(entry: &impl Serialize, completed: &impl Serialize) -> Vec<String> {
+    let added = differences("", entry, completed).into_iter().filter(|it| it.field != "mask" || it.before.is_some());
+    let keys: BTreeSet<String> = added.map(|it| Vec::from_iter(it.field.split('.').take(2)).join(".")).collect();
+    keys.iter().map(|key| only_in_cluster(key)).collect()
 }
 
 trait Section: Clone + PartialEq + Serialize {
@@ -137,7 +115,7 @@ macro_rules! put {
         match $present.get($name) {
             None => Call::$Create($name.to_string(), message),
             Some(present) => {
-                (message.name, message.etag) = (present.name.clone(), present.etag.clone());
+                message.name.clone_from(&present.name);
                 Call::$Update(message)
             }
         }
@@ -145,19 +123,9 @@ macro_rules! put {
 }
 
 impl Planner<'_> {
-    fn networks(&mut self, file: &ClusterFile, secrets: &BTreeMap<Name, Secrets>) {
+    /// All but the profiles.
+    fn resources(&mut self, file: &ClusterFile, secrets: &BTreeMap<Name, Secrets>) {
         let Self { present, described, .. } = *self;
-        let is_allowed = |pool: &Name| {
-            file.lan.values().any(|lan| lan.allowed_mac_pools.contains(pool))
-                || file.san.values().any(|san| san.allowed_wwn_pools.contains(pool))
-        };
-        self.pools(file, is_allowed);
-        for (name, list) in &file.access_list {
-            let call = |it: &AccessList| {
-                Ok(put!(present.access_lists, name, it.message(), CreateAccessList, UpdateAccessList))
-            };
-            self.put(name, list, described.access_list.get(name), call);
-        }
         for (name, lan) in &file.lan {
             let call = |lan: &Lan| Ok(put!(present.lans, name, lan.message(), CreateLan, UpdateLan));
             self.put(name, lan, described.lan.get(name), call);
@@ -167,24 +135,21 @@ impl Planner<'_> {
             let call = |san: &San| Ok(put!(present.sans, name, san.message(secrets), CreateSan, UpdateSan));
             self.put(name, san, described.san.get(name), call);
         }
-        self.pools(file, |pool| !is_allowed(pool));
+        for (name, pool) in &file.pool {
+            let call = |pool: &Pool| Ok(put!(present.pools, name, pool.message()?, CreatePool, UpdatePool));
+            self.put(name, pool, described.pool.get(name), call);
+        }
         for (name, qos) in &file.qos {
             let call = |it: &Qos| Ok(put!(present.qos_policies, name, it.message(), CreateQosPolicy, UpdateQosPolicy));
             self.put(name, qos, described.qos.get(name), call);
         }
-    }
-
-    fn pools(&mut self, file: &ClusterFile, wanted: impl Fn(&Name) -> bool) {
-        let Self { present, described, .. } = *self;
-        for (name, pool) in file.pool.iter().filter(|(name, _)| wanted(name)) {
-            let call = |pool: &Pool| Ok(put!(present.pools, name, pool.message()?, CreatePool, UpdatePool));
-            self.put(name, pool, described.pool.get(name), call);
+        for (name, list) in &file.access_list {
+            let call = |it: &AccessList| {
+                Ok(put!(present.access_lists, name, it.message(), CreateAccessList, UpdateAccessList))
+            };
+            self.put(name, list, described.access_list.get(name), call);
         }
-    }
-
-    fn templates(&mut self, file: &ClusterFile, wanted: impl Fn(&Name) -> bool) {
-        let Self { present, described, .. } = *self;
-        for (name, template) in file.template.iter().filter(|(name, _)| wanted(name)) {
+        for (name, template) in &file.template {
             let call = |it: &Template| Ok(put!(present.templates, name, it.message()?, CreateTemplate, UpdateTemplate));
             self.put(name, template, described.template.get(name), call);
         }
@@ -194,25 +159,26 @@ impl Planner<'_> {
     fn put<E: Section>(
         &mut self,
         name: &Name,
-        wanted: &E,
+        entry: &E,
         before: Option<&E>,
         call: impl FnOnce(&E) -> Result<Call, String>,
     ) {
-        let (resource, mut wanted) = (format!("{} {name}", E::NOUN), wanted.clone());
+        let (resource, mut wanted) = (format!("{} {name}", E::NOUN), entry.clone());
         before.into_iter().for_each(|before| wanted.keep(before));
+        let drift = kept_entries(entry, &wanted);
         if before == Some(&wanted) {
-            return self.steps.push(Step::new(resource, Change::Unchanged, Vec::new()));
+            return self.steps.push(Step { drift, ..Step::new(resource, Change::Unchanged, Vec::new()) });
         }
         let change = if before.is_some() { Change::Updated } else { Change::Created };
         let differences = before.map(|before| differences("", before, &wanted)).unwrap_or_default();
         match call(&wanted) {
-            Ok(call) => self.steps.push(Step { differences, ..Step::new(resource, change, vec![call]) }),
+            Ok(call) => self.steps.push(Step { differences, drift, ..Step::new(resource, change, vec![call]) }),
             Err(problem) => self.problems.push(format!("{resource}: {problem}")),
         }
     }
 
-    fn profiles(&mut self, profiles: Vec<(&Name, &Profile)>, templates: &Templates) {
-        for (name, profile) in profiles {
+    fn profiles(&mut self, file: &ClusterFile, templates: &Templates) {
+        for (name, profile) in &file.profile {
             let before = self.described.profile.get(name);
             let template = before.unwrap_or(profile).template.as_ref();
             let context = Context {

@@ -12,6 +12,8 @@ use crate::session::{Session, list_all};
 /// The resources, by short name.
 #[derive(Debug, Default)]
 pub struct Present {
+    /// All lists are at least as new.
+    pub revision: u64,
     pub directors: BTreeMap<Name, v1::Director>,
     pub servers: BTreeMap<Name, v1::Server>,
     pub lans: BTreeMap<Name, v1::Lan>,
@@ -31,7 +33,9 @@ impl Present {
                 each(items, |item| Ok((own(&item.name)?, item)))?
             }};
         }
+        let first = v1::ListDirectorsRequest { page_size: 1, stale_ok, ..Default::default() };
         Ok(Self {
+            revision: session.directors().list_directors(session.ask(first)).await?.into_inner().revision,
             access_lists: read!(access_lists.list_access_lists(ListAccessListsRequest), access_lists),
             directors: read!(directors.list_directors(ListDirectorsRequest), directors),
             servers: read!(servers.list_servers(ListServersRequest), servers),
@@ -49,6 +53,7 @@ impl Present {
         let pool = all(&self.pools, Pool::describe)?;
         let profile = all(&self.profiles, |it| Profile::describe(it, &pool))?;
         Ok(ClusterFile {
+            name: None,
             lan: all(&self.lans, Lan::describe)?,
             san: all(&self.sans, San::describe)?,
             qos: all(&self.qos_policies, |it| Ok(Qos::describe(it)))?,

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use twinrail_proto::domain::{Name, TemplateMode};
+use twinrail_proto::domain::Name;
 use twinrail_proto::grpc::v1;
 
 use super::adapters::Adapter;
@@ -10,7 +10,7 @@ use super::calls::Call;
 use super::context::{Context, Edits};
 use super::entries::{Profile, Template, Vhba, Vnic};
 use super::format::{fields, inline};
-use super::step::{Change, Difference, Step, differences};
+use super::step::{Change, Difference, Step, differences, only_in_cluster};
 use super::{addresses, applications};
 
 /// `present` is the existing profile as an API message.
@@ -28,38 +28,30 @@ pub fn step(context: &Context<'_>, present: Option<&v1::Profile>) -> Result<Step
         Some(_) if calls.is_empty() => (Change::Unchanged, Vec::new()),
         Some(_) => (Change::Updated, [edits.differences, later.differences].concat()),
     };
-    let step = Step { differences, ..Step::new(format!("profile {}", context.name), change, calls) };
+    let step =
+        Step { differences, drift: drift(context), ..Step::new(format!("profile {}", context.name), change, calls) };
     let problems = [edits.problems, later.problems].concat();
     if problems.is_empty() { Ok(step) } else { Err(problems) }
 }
 
-/// Whether the file assigns a new fixed identity to any of the profile's adapters.
-pub fn takes_identities(wanted: &Profile, before: Option<&Profile>) -> bool {
-    given::<Vnic>(wanted, before).chain(given::<Vhba>(wanted, before)).next().is_some()
-        || addresses::gives_address(wanted, before)
-}
-
-/// Whether the template must be updated before the profile, because its mode or its application changes, or it
-/// gains an adapter that the profile's entry needs.
-pub fn waits_for(wanted: &Profile, before: Option<&Profile>, [old, new]: [&Template; 2]) -> bool {
-    let gained = |ruled: fn(&Template, &Name) -> bool, name: &Name| ruled(new, name) && !ruled(old, name);
-    let vnic = |it: &Name| gained(|template, name| template.vnic.contains_key(name), it);
-    let vhba = |it: &Name| gained(|template, name| template.vhba.contains_key(name), it);
-    let gains = || given::<Vnic>(wanted, before).any(vnic) || given::<Vhba>(wanted, before).any(vhba);
-    let configures = wanted.vnic.iter().flatten().any(|(name, it)| vnic(name) && *it != it.identity());
-    let mounts = wanted.mount.values().any(|it| old.vhba.get(&it.vhba) != new.vhba.get(&it.vhba));
-    let needs_update = gains() || configures || mounts || old.application() != new.application();
-    old.mode != new.mode || (new.mode == TemplateMode::Updating && needs_update)
-}
-
-/// The adapters to which the file assigns a new fixed identity.
-fn given<'a, A: Adapter>(wanted: &'a Profile, before: Option<&'a Profile>) -> impl Iterator<Item = &'a Name> {
-    let present = before.and_then(|it| A::of_profile(it).as_ref());
-    let has = move |name: &Name, adapter: &A| {
-        present.and_then(|it| it.get(name)).is_some_and(|it| it.addresses() == adapter.addresses())
+/// The adapters and mounts of an existing profile that neither its entry nor its template accounts for.
+fn drift(context: &Context<'_>) -> Vec<String> {
+    let Some(before) = context.before else { return Vec::new() };
+    let template = context.template.filter(|_| !context.is_listed_only());
+    let is_listed = |name: &Name| {
+        context.wanted.mount.contains_key(name) || template.is_some_and(|template| template.mount.contains_key(name))
     };
-    let new = A::of_profile(wanted).iter().flatten();
-    new.filter(move |(name, it)| !it.addresses().is_empty() && !has(name, it)).map(|(name, _)| name)
+    let mounts = before.mount.keys().filter(|name| !is_listed(name)).map(|name| format!("mount.{name}"));
+    let vnics = unlisted::<Vnic>(before, context.wanted, template);
+    let vhbas = unlisted::<Vhba>(before, context.wanted, template);
+    vnics.into_iter().chain(vhbas).chain(mounts).map(|key| only_in_cluster(&key)).collect()
+}
+
+fn unlisted<A: Adapter>(before: &Profile, wanted: &Profile, template: Option<&Template>) -> Vec<String> {
+    let lists = [A::of_profile(wanted).as_ref(), template.map(A::of_template)];
+    let present = A::of_profile(before).iter().flat_map(BTreeMap::keys);
+    let unlisted = present.filter(|name| !lists.iter().flatten().any(|list| list.contains_key(*name)));
+    unlisted.map(|name| format!("{}.{name}", A::NOUN)).collect()
 }
 
 /// From a copied template the profile gets the adapters that the file lists, or all if there is no list. An updating
@@ -75,11 +67,6 @@ fn create(context: &Context<'_>, profile: &Profile, edits: &mut Edits) {
         let (wwpn, wwnn) = (it.wwpn?.to_string(), it.wwnn?.to_string());
         Some((name.to_string(), v1::FixedWwns { wwpn, wwnn }))
     });
-    // The pool may have no other address to give first. A later call sets them again, for directors before 0.5.
-    let addresses = ruled.vnic.iter().flatten().filter_map(|(name, _)| {
-        let addresses = context.wanted.vnic.as_ref()?.get(name)?.address.as_ref()?;
-        Some((name.to_string(), v1::AddressList { addresses: addresses.iter().map(ToString::to_string).collect() }))
-    });
     match own.message() {
         Ok(message) => edits.calls.push(Call::CreateProfile(Box::new(v1::CreateProfileRequest {
             profile_id: context.name.to_string(),
@@ -87,7 +74,6 @@ fn create(context: &Context<'_>, profile: &Profile, edits: &mut Edits) {
             listed_only: context.is_listed_only(),
             template_macs: macs.collect(),
             template_wwns: wwns.collect(),
-            template_addresses: addresses.collect(),
             ..Default::default()
         }))),
         Err(problem) => edits.problems.push(problem),

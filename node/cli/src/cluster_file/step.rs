@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use serde::Serialize;
+use twinrail_proto::domain::ResourceKind;
 
 use super::calls::Call;
 use super::format::{fields, inline};
@@ -31,12 +32,45 @@ pub struct Step {
     pub change: Change,
     pub differences: Vec<Difference>,
     pub calls: Vec<Call>,
+    /// Differences from the file that `apply` leaves.
+    pub drift: Vec<String>,
 }
 
 impl Step {
     pub fn new(resource: String, change: Change, calls: Vec<Call>) -> Self {
-        Self { resource, change, differences: Vec::new(), calls }
+        Self { resource, change, differences: Vec::new(), calls, drift: Vec::new() }
     }
+}
+
+/// The file's sections for the resources that it can create.
+pub const SECTIONS: [(&str, ResourceKind); 7] = [
+    ("lan", ResourceKind::Lan),
+    ("san", ResourceKind::San),
+    ("pool", ResourceKind::Pool),
+    ("qos", ResourceKind::QosPolicy),
+    ("access_list", ResourceKind::AccessList),
+    ("template", ResourceKind::Template),
+    ("profile", ResourceKind::Profile),
+];
+
+/// `qos gold` → `qosPolicies/gold`. `None` for a server or a deployment.
+pub fn api_name(resource: &str) -> Option<String> {
+    let (section, name) = resource.split_once(' ')?;
+    let (_, kind) = SECTIONS.iter().find(|(known, _)| *known == section)?;
+    Some(format!("{}/{name}", kind.collection()))
+}
+
+/// `profiles/db/vhbas/hba0` → `profile db`
+pub fn step_name(api_name: &str) -> String {
+    let mut parts = api_name.split('/');
+    let (collection, name) = (parts.next().unwrap_or_default(), parts.next().unwrap_or_default());
+    let known = SECTIONS.iter().find(|(_, kind)| kind.collection() == collection);
+    format!("{} {name}", known.map_or(collection.trim_end_matches('s'), |(section, _)| section))
+}
+
+/// The drift of an adapter, mount, uplink or disk that the file omits.
+pub fn only_in_cluster(key: &str) -> String {
+    format!("{key}: only in the cluster")
 }
 
 /// Every difference, field by field.

@@ -4,7 +4,7 @@ use std::time::SystemTime;
 
 use clap::Args;
 use comfy_table::Table;
-use twinrail_proto::domain::AccessRule;
+use twinrail_proto::domain::{AccessRule, AccessRules};
 use twinrail_proto::grpc::v1;
 
 use super::description::{DescriptionOption, description_fact};
@@ -30,18 +30,18 @@ pub struct AccessListContent {
     /// A rule, such as 'allow in tcp from 10.0.0.0/8 port 443' (repeatable, up to 64). Replaces all current rules.
     ///
     /// A rule is `allow|deny in|out [PROTOCOL] [from|to PREFIX] [port N-M] [source-port N-M] [established]`. The first
-    /// rule that matches a packet decides, and a packet that matches none is dropped.
+    /// rule that matches a packet decides, and a packet that matches none is dropped. `port 80,443` makes two rules.
     #[arg(long)]
     rule: Option<Vec<String>>,
     /// Add a rule, and keep the others (repeatable). A `deny` rule goes first, and an `allow` rule last.
     #[arg(long, value_name = "RULE", conflicts_with = "rule")]
-    add_rule: Vec<AccessRule>,
+    add_rule: Vec<AccessRules>,
     /// Put the added rules before this rule instead.
     #[arg(long, value_name = "RULE", requires = "add_rule")]
     before: Option<AccessRule>,
     /// Remove a rule, and keep the others (repeatable).
     #[arg(long, value_name = "RULE", conflicts_with = "rule")]
-    remove_rule: Vec<AccessRule>,
+    remove_rule: Vec<AccessRules>,
     #[command(flatten)]
     description: DescriptionOption,
 }
@@ -54,11 +54,14 @@ impl Content for AccessListContent {
         if let Some(rules) = self.rule {
             list.rules = rules;
         }
-        for rule in &self.remove_rule {
+        for rule in self.remove_rule.iter().flat_map(|AccessRules(rules)| rules) {
             position(list, rule)?;
             list.rules.retain(|present| *present != rule.to_string());
         }
-        self.add_rule.iter().try_for_each(|rule| add(list, rule, self.before.as_ref()))
+        self.add_rule
+            .iter()
+            .flat_map(|AccessRules(rules)| rules)
+            .try_for_each(|rule| add(list, rule, self.before.as_ref()))
     }
 }
 

@@ -25,6 +25,7 @@ pub fn summary(record: &v1::ProfileMove) -> String {
         (true, true) => format!("server {from} lost: {state}"),
         (true, false) => format!("server {from} lost, move to {to}: {state}"),
         (false, false) if is_handover(record) => format!("server {from} shut down, move to {to}: {state}"),
+        (false, true) if is_preemption(record) => format!("undeployment from {from} to make room: {state}"),
         (false, true) if record.failure.is_some() => format!("application failed on {from}: {state}"),
         (false, false) if record.failure.is_some() => {
             format!("application failed on {from}, automatic move to {to}: {state}")
@@ -37,6 +38,10 @@ pub fn summary(record: &v1::ProfileMove) -> String {
 
 pub fn is_handover(record: &v1::ProfileMove) -> bool {
     record.failure.as_ref().is_some_and(|cause| cause.reason() == v1::Reason::ShuttingDown)
+}
+
+pub fn is_preemption(record: &v1::ProfileMove) -> bool {
+    record.failure.as_ref().is_some_and(|cause| cause.reason() == v1::Reason::Preempted)
 }
 
 /// The time of each step and their total, if any step is complete.

@@ -196,6 +196,9 @@ fn start_command(task: &v1::Task) -> Option<String> {
         TaskKind::Deployment => format!("profile deploy {subject} --server {target}"),
         TaskKind::Undeployment => format!("profile undeploy {subject}"),
         TaskKind::Move => format!("profile move {subject} --server {target}"),
+        TaskKind::Start => format!("profile start {subject}"),
+        TaskKind::Restart => format!("profile restart {subject}"),
+        TaskKind::Stop => format!("profile stop {subject}"),
         TaskKind::Evacuation if task.target.is_empty() => format!("server evacuate {subject}"),
         TaskKind::Evacuation => format!("server evacuate {subject} --to {target}"),
         TaskKind::Refill => format!("server refill {subject}"),
@@ -214,7 +217,7 @@ fn cancel_command(task: &v1::Task) -> Option<String> {
         TaskKind::Upgrade => Some("cluster upgrade --cancel".to_owned()),
         TaskKind::Reboot => Some("cluster reboot --cancel".to_owned()),
         TaskKind::ClusterStop => Some("cluster start".to_owned()),
-        TaskKind::ClusterStart => None,
+        TaskKind::ClusterStart | TaskKind::Start | TaskKind::Restart | TaskKind::Stop => None,
         TaskKind::Unspecified | TaskKind::Deployment | TaskKind::Evacuation | TaskKind::Refill => None,
     }
 }

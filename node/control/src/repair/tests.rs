@@ -62,6 +62,7 @@ impl Bench {
             actor: "test".to_owned(),
             intent: 0,
             rules: Command::NEWEST_RULES,
+            premise: None,
             operation,
         };
         self.state.apply(Revision(self.state.revision().0 + 1), &command).unwrap();

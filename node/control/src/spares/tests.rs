@@ -58,8 +58,15 @@ impl Bench {
 
     fn apply(&mut self, operation: Operation) {
         let (actor, rules) = ("test".to_owned(), Command::NEWEST_RULES);
-        let command =
-            Command { request_id: None, at: 1 + self.now.as_nanos() / 1_000_000, actor, intent: 0, rules, operation };
+        let command = Command {
+            request_id: None,
+            at: 1 + self.now.as_nanos() / 1_000_000,
+            actor,
+            intent: 0,
+            rules,
+            operation,
+            premise: None,
+        };
         self.state.apply(Revision(self.state.revision().0 + 1), &command).unwrap();
     }
 

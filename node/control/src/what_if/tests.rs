@@ -161,7 +161,15 @@ fn the_cover_after_a_change_is_that_of_its_completed_moves() {
     let mut agents = agents(&state);
     agents.retain(|server, _| ["s1", "s2"].contains(&server.as_str()));
     let after = |operation| {
-        let command = Command { request_id: None, at: 1, actor: "test".to_owned(), intent: 0, rules: 0, operation };
+        let command = Command {
+            request_id: None,
+            at: 1,
+            actor: "test".to_owned(),
+            intent: 0,
+            rules: 0,
+            operation,
+            premise: None,
+        };
         let events = state.preview(&command).unwrap().events;
         uncovered(&Outline::of(&state).after(&Outline::settled(&events)), &agents, &quorum())
     };

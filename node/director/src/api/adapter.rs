@@ -63,9 +63,17 @@ pub struct Parts<'a> {
 /// One adapter, and the etag that its profile must have.
 #[derive(Clone, Debug)]
 pub struct Address {
-    profile: Name,
-    name: Name,
-    if_match: Option<Revision>,
+    pub profile: Name,
+    pub name: Name,
+    pub if_match: Option<Revision>,
+}
+
+impl Address {
+    /// The adapter as it is, and the revision that last changed its profile.
+    pub fn present<T: AdapterResource>(&self, state: &State) -> Result<(T::Message, Revision), Status> {
+        let (profile, adapter) = find::<T>(state, &self.profile, &self.name)?;
+        Ok((adapter.write(&profile.value.name, profile.modified), profile.modified))
+    }
 }
 
 macro_rules! adapter_resource {
@@ -243,16 +251,13 @@ impl Api {
     pub(crate) async fn create_adapter<T: AdapterResource>(
         &self,
         head: &ChangeHead,
-        (parent, id, etag): (&str, &str, &str),
+        address: (&str, &str, &str),
         message: Option<T::Message>,
     ) -> Result<Changed<T::Message>, Status> {
         let message = self.with_defaults(head.head(), message).await?;
         let (address, spec) = checked(|problems| {
-            let profile = parse_reference(ResourceKind::Profile, parent, &Path::Root("parent"), problems);
-            let name = parse_name(id, &Path::Root(T::ID_FIELD), problems);
-            let if_match = parse_etag(etag, &ETAG, problems);
-            let spec = T::read(message, &Path::Root(T::FIELD), problems);
-            Some((Address { profile: profile?, name: name?, if_match: if_match? }, spec?))
+            let address = read_new_address::<T>(address, problems);
+            address.zip(T::read(message, &Path::Root(T::FIELD), problems))
         })?;
         self.change_adapter::<T>(head, address.clone(), Intent::Apply(T::create(address, spec))).await
     }
@@ -265,21 +270,8 @@ impl Api {
     ) -> Result<Changed<T::Message>, Status> {
         let message = message.unwrap_or_default();
         let at = Path::Root(T::FIELD);
-        let (address, update) = checked(|problems| {
-            let (name, etag) = T::addressed(&message);
-            let address = read_address(T::KIND, (name, &at.field("name")), (etag, &at.field("etag")), problems);
-            if mask.is_none() {
-                // Only for what is wrong with it, so that all problems are told at once.
-                T::read(message.clone(), &at, problems);
-            }
-            let address = address?;
-            let update = Update::read(message, mask, address.if_match, problems);
-            Some((address, update?))
-        })?;
-        let present = |state: &State| {
-            let (profile, adapter) = find::<T>(state, &address.profile, &address.name)?;
-            Ok((adapter.write(&profile.value.name, profile.modified), profile.modified))
-        };
+        let (address, update) = Update::of_adapter::<T>(message, mask)?;
+        let present = |state: &State| address.present::<T>(state);
         let read = |message, if_match| {
             let spec = checked(|problems| T::read(message, &at, problems))?;
             Ok(T::update(Address { if_match, ..address.clone() }, spec))
@@ -370,7 +362,17 @@ impl Api {
     }
 }
 
-fn read_address(
+pub fn read_new_address<T: AdapterResource>(
+    (parent, id, etag): (&str, &str, &str),
+    problems: &mut Problems,
+) -> Option<Address> {
+    let profile = parse_reference(ResourceKind::Profile, parent, &Path::Root("parent"), problems);
+    let name = parse_name(id, &Path::Root(T::ID_FIELD), problems);
+    let if_match = parse_etag(etag, &ETAG, problems);
+    Some(Address { profile: profile?, name: name?, if_match: if_match? })
+}
+
+pub fn read_address(
     kind: AdapterKind,
     (name, at_name): (&str, &Path<'_>),
     (etag, at_etag): (&str, &Path<'_>),

@@ -37,7 +37,15 @@ mod tests {
         ];
         let mut state = State::default();
         for (revision, operation) in (1..).map(Revision).zip(operations) {
-            let command = Command { request_id: None, at: 1, actor: "test".to_owned(), intent: 0, rules: 0, operation };
+            let command = Command {
+                request_id: None,
+                at: 1,
+                actor: "test".to_owned(),
+                intent: 0,
+                rules: 0,
+                operation,
+                premise: None,
+            };
             state.apply(revision, &command).unwrap();
         }
         let stored: Vec<&str> = state.audit().map(|entry| entry.summary.as_str()).collect();

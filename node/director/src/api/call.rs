@@ -1,5 +1,6 @@
 //! The data common to all calls: caller and deadline, and for changes the request id and the preview flag.
 
+use std::net::IpAddr;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
@@ -9,15 +10,16 @@ use tonic::{Request, Response, Status};
 use twinrail_proto::domain::{Name, Role};
 use twinrail_proto::grpc::convert::clip;
 use twinrail_proto::grpc::v1;
-use twinrail_raft_store::state::{Applied, Change, Effect, Operation, RequestId, ServiceAction, State};
+use twinrail_raft_store::state::{Applied, Change, Effect, Operation, Premise, RequestId, ServiceAction, State};
 use twinrail_status::tasks::{task_at, task_name};
 
 use super::gate::Admitted;
 use super::{Api, status};
+use crate::cluster::calls::access::Refused;
 use crate::cluster::calls::cluster::StateRef;
 use crate::cluster::calls::leader::digest;
 use crate::control::inspection::guard::call_checked;
-use crate::control::inspection::{Checked, GuardError};
+use crate::control::inspection::{Checked, GuardError, RoomCheck};
 use crate::machine::access::caller::Caller;
 use crate::machine::access::permission::Permission;
 use crate::raft::calls::{CallError, Intent, LeaderRequest, new_request_id};
@@ -43,6 +45,7 @@ pub type Reply<M> = Result<Response<M>, Status>;
 pub struct Head {
     actor: String,
     permit: Option<Permission>,
+    address: Option<IpAddr>,
     deadline: Instant,
 }
 
@@ -54,6 +57,9 @@ pub struct ChangeHead {
     validate_only: bool,
     force: bool,
     asked: Option<u64>,
+    premise: Option<Premise>,
+    /// It is one of several changes, so what it does to the room on spares is not the final result.
+    is_part: bool,
 }
 
 impl Head {
@@ -66,7 +72,13 @@ impl Head {
         let timeout = grpc_timeout(request.metadata()).unwrap_or(DEFAULT_TIMEOUT).min(MAX_TIMEOUT);
         let margin = (timeout / 10).min(MAX_MARGIN);
         let Admitted { name, permit, .. } = request.extensions().get().cloned().unwrap_or_default();
-        Self { actor: actor(request, name), permit, deadline: Instant::now() + (timeout - margin) }
+        let address = Caller::of(request.extensions()).from.map(|peer| peer.ip());
+        Self {
+            actor: actor(address, request.metadata(), name),
+            permit,
+            address,
+            deadline: Instant::now() + (timeout - margin),
+        }
     }
 
     pub fn actor(&self) -> &str {
@@ -88,7 +100,7 @@ impl Head {
     }
 
     pub fn change(self, request_id: String, validate_only: bool) -> ChangeHead {
-        ChangeHead { head: self, request_id, validate_only, force: false, asked: None }
+        ChangeHead { head: self, request_id, validate_only, force: false, asked: None, premise: None, is_part: false }
     }
 }
 
@@ -100,10 +112,18 @@ impl Api {
         denial.map_or(Ok(state), |it| Err(status::denied(it.to_string())))
     }
 
+    /// For a call that needs more roles than the gate knows of.
+    pub(crate) async fn audit_denial(&self, head: &Head, method: &str) {
+        if let Some(permit) = head.permit().filter(|permit| self.cluster.permits(permit).is_err()) {
+            let refused = Refused { method, resource: None, address: head.address };
+            self.cluster.note_refusal(format!("user {}", permit.user), refused).await;
+        }
+    }
+
     pub(crate) async fn change(&self, head: &ChangeHead, intent: Intent) -> Result<Checked, Status> {
-        let ChangeHead { head: Head { actor, permit, deadline }, request_id, validate_only, force, asked } =
-            head.clone();
-        if matches!(&intent, Intent::Apply(operation) if starts_application(operation))
+        let ChangeHead { head, request_id, validate_only, force, asked, premise, is_part } = head.clone();
+        let Head { actor, permit, address: _, deadline } = head;
+        if matches!(&intent, Intent::Apply(operation) if operation.parts().iter().any(starts_application))
             && self.cluster.local_state().cluster_stop().is_some()
         {
             let problem =
@@ -115,17 +135,22 @@ impl Api {
             Intent::Apply(operation) if !validate_only => operation.goal(),
             _ => None,
         };
-        let request = LeaderRequest { intent, request_id, actor, validate_only, asked, permit };
+        let request = LeaderRequest { intent, request_id, actor, validate_only, asked, permit, premise };
+        let room = (!is_part).then(|| RoomCheck::of(self.cluster.core(), &request)).flatten();
         let mut checked = call_checked(&self.cluster, request, force, deadline).await.map_err(|error| match error {
             GuardError::Call(error) => status::of_call(error),
             GuardError::Blocked(blockers) => status::blocked(&blockers),
         })?;
+        checked
+            .warnings
+            .extend(room.into_iter().flat_map(|room| room.run(self.cluster.core(), &checked.applied.events)));
         self.last_change.fetch_max(checked.applied.revision.0, Relaxed);
         if let Some(goal) = goal {
             let revision = checked.applied.revision;
             let within = deadline.saturating_duration_since(Instant::now()).min(TASK_LOOKUP);
             if tokio::time::timeout(within, self.cluster.core().consensus.applied(revision)).await.is_ok() {
-                checked.task = task_at(&self.cluster.local_state(), revision, goal.subject());
+                let task = task_at(&self.cluster.local_state(), revision, goal.subject());
+                checked.task = task.filter(|task| *task == revision || !goal.is_for_service());
             }
         }
         Ok(checked)
@@ -140,6 +165,27 @@ impl ChangeHead {
     /// See [`Head::requiring`].
     pub fn requiring(self, roles: &[Role]) -> Self {
         Self { head: self.head.requiring(roles), ..self }
+    }
+
+    /// The caller also needs one role of each entry.
+    pub fn also_requiring<'a>(mut self, needs: impl IntoIterator<Item = &'a [Role]>) -> Self {
+        if let Some(permit) = &mut self.head.permit {
+            permit.further_roles.extend(needs.into_iter().map(<[Role]>::to_vec));
+        }
+        self
+    }
+
+    pub fn assuming(self, premise: Option<Premise>) -> Self {
+        Self { premise, ..self }
+    }
+
+    /// Whether the refusal calls for a new plan, and there is time for that.
+    pub fn may_plan_again(&self, refusal: &Status) -> bool {
+        status::is_outdated(refusal) && self.in_time()
+    }
+
+    pub fn is_preview(&self) -> bool {
+        self.validate_only
     }
 
     pub fn forced(self, force: bool) -> Self {
@@ -160,7 +206,12 @@ impl ChangeHead {
     pub fn part(&self, server: &Name, profile: &impl std::fmt::Display) -> Self {
         let derive = |id: &str| format!("{:016x}/{profile}", digest(format!("{server}/{id}").as_bytes()));
         let request_id = if self.request_id.is_empty() { String::new() } else { derive(&self.request_id) };
-        Self { request_id, ..self.clone() }
+        Self { request_id, is_part: true, ..self.clone() }
+    }
+
+    /// The same for the change that gives the call's result.
+    pub fn last_part(&self, server: &Name, profile: &Name) -> Self {
+        Self { is_part: false, ..self.part(server, profile) }
     }
 
     /// The stored response, if the change was made already.
@@ -208,10 +259,9 @@ pub fn change_type(change: Change) -> v1::ChangeType {
 }
 
 /// What is proved comes first, then what the caller says of itself.
-fn actor<T>(request: &Request<T>, proved: Option<String>) -> String {
-    let given = request.metadata().get("x-twinrail-actor").map(|it| String::from_utf8_lossy(it.as_encoded_bytes()));
-    let address =
-        || Caller::of(request.extensions()).from.map_or_else(|| "unknown".to_owned(), |it| it.ip().to_string());
+fn actor(address: Option<IpAddr>, metadata: &MetadataMap, proved: Option<String>) -> String {
+    let given = metadata.get("x-twinrail-actor").map(|it| String::from_utf8_lossy(it.as_encoded_bytes()));
+    let address = || address.map_or_else(|| "unknown".to_owned(), |address| address.to_string());
     let actor = match (proved, given.filter(|it| !it.is_empty())) {
         (Some(proved), Some(given)) => format!("{proved} ({given})"),
         (proved, given) => proved.or(given.map(String::from)).unwrap_or_else(address),

@@ -7,13 +7,13 @@ use tonic::Status;
 use twinrail_proto::domain::{Name, OnFailure, PoolRanges, ResourceKind};
 use twinrail_proto::grpc::convert::reference;
 use twinrail_proto::grpc::v1::{self, vhba::WwnSource, vnic::MacSource};
-use twinrail_raft_store::state::{ProfileSpec, State};
+use twinrail_raft_store::state::{Operation, ProfileSpec, State};
 
 use super::Api;
 use super::call::Head;
 
 /// Resource names. Each is empty unless the cluster has exactly one resource of its kind.
-struct Defaults {
+pub(super) struct Defaults {
     lan: String,
     san: String,
     mac_pool: String,
@@ -25,8 +25,8 @@ impl Api {
     pub(super) async fn with_defaults<M: Any + Default>(&self, head: &Head, message: Option<M>) -> Result<M, Status> {
         let mut message = message.unwrap_or_default();
         // A complete request needs no read with the quorum.
-        if omits_reference(&message) {
-            Defaults::of(&*self.read(head, false).await?).complete(&mut message);
+        if Defaults::are_needed(&message) {
+            Defaults::of(&*self.read(head, false).await?, &[]).complete(&mut message);
         }
         Ok(message)
     }
@@ -57,35 +57,46 @@ pub(super) fn restart_in_copies(message: &mut dyn Any) {
     }
 }
 
-fn omits_reference(message: &dyn Any) -> bool {
-    if let Some(profile) = message.downcast_ref::<v1::Profile>() {
-        profile.vnics.values().any(|vnic| omits_reference(vnic))
-            || profile.vhbas.values().any(|vhba| omits_reference(vhba))
-    } else if let Some(template) = message.downcast_ref::<v1::Template>() {
-        template.vnics.values().any(|vnic| vnic.lan.is_empty() || vnic.mac_pool.is_empty())
-            || template.vhbas.values().any(|vhba| vhba.san.is_empty() || vhba.wwn_pool.is_empty())
-    } else if let Some(vnic) = message.downcast_ref::<v1::Vnic>() {
-        vnic.lan.is_empty() || vnic.mac_source.is_none()
-    } else {
-        message.downcast_ref::<v1::Vhba>().is_some_and(|vhba| vhba.san.is_empty() || vhba.wwn_source.is_none())
-    }
-}
-
 impl Defaults {
-    fn of(state: &State) -> Self {
+    pub fn are_needed(message: &dyn Any) -> bool {
+        if let Some(profile) = message.downcast_ref::<v1::Profile>() {
+            profile.vnics.values().any(|vnic| Self::are_needed(vnic))
+                || profile.vhbas.values().any(|vhba| Self::are_needed(vhba))
+        } else if let Some(template) = message.downcast_ref::<v1::Template>() {
+            template.vnics.values().any(|vnic| vnic.lan.is_empty() || vnic.mac_pool.is_empty())
+                || template.vhbas.values().any(|vhba| vhba.san.is_empty() || vhba.wwn_pool.is_empty())
+        } else if let Some(vnic) = message.downcast_ref::<v1::Vnic>() {
+            vnic.lan.is_empty() || vnic.mac_source.is_none()
+        } else {
+            message.downcast_ref::<v1::Vhba>().is_some_and(|vhba| vhba.san.is_empty() || vhba.wwn_source.is_none())
+        }
+    }
+
+    /// The resources that the `operations` create count too.
+    pub fn of(state: &State, operations: &[Operation]) -> Self {
+        let mut lans = Vec::from_iter(state.lans().keys());
+        let mut sans = Vec::from_iter(state.sans().keys());
+        let mut pools = Vec::from_iter(state.pools().values().map(|stored| &stored.value));
+        for operation in operations {
+            match operation {
+                Operation::CreateLan(lan) => lans.push(&lan.name),
+                Operation::CreateSan(san) => sans.push(&san.name),
+                Operation::CreatePool(pool) => pools.push(pool),
+                _ => {}
+            }
+        }
         let pool = |holds: fn(&PoolRanges) -> bool| {
-            let pools = state.pools().iter().filter(|(_, pool)| holds(&pool.value.ranges));
-            only(ResourceKind::Pool, pools.map(|(name, _)| name))
+            only(ResourceKind::Pool, pools.iter().filter(|pool| holds(&pool.ranges)).map(|pool| &pool.name))
         };
         Self {
-            lan: only(ResourceKind::Lan, state.lans().keys()),
-            san: only(ResourceKind::San, state.sans().keys()),
+            lan: only(ResourceKind::Lan, lans.into_iter()),
+            san: only(ResourceKind::San, sans.into_iter()),
             mac_pool: pool(|ranges| matches!(ranges, PoolRanges::Mac(_))),
             wwn_pool: pool(|ranges| matches!(ranges, PoolRanges::Wwn(_))),
         }
     }
 
-    fn complete(&self, message: &mut dyn Any) {
+    pub fn complete(&self, message: &mut dyn Any) {
         if let Some(profile) = message.downcast_mut::<v1::Profile>() {
             profile.vnics.values_mut().for_each(|vnic| self.complete(vnic));
             profile.vhbas.values_mut().for_each(|vhba| self.complete(vhba));

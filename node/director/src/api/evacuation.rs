@@ -1,18 +1,18 @@
 //! The moves of a server's profiles as one task: away for an evacuation, and back for a refill.
 
 use futures::future::join_all;
-use tonic::Status;
+use tonic::{Code, Status};
 use twinrail_control::fleet;
 use twinrail_failover::spares::Decision;
-use twinrail_proto::domain::{Binding, BindingPhase, MoveProblem, Name, Profile, ResourceKind, Revision};
+use twinrail_proto::domain::{Binding, BindingPhase, Goal, MoveProblem, Name, Profile, ResourceKind, Revision};
 use twinrail_proto::grpc::convert::{Path, parse_optional_reference, parse_reference, reference, resource_name};
 use twinrail_proto::grpc::v1::{self, evacuate_server_response::Move};
-use twinrail_raft_store::state::{Operation, Rejection, State, TaskChange};
+use twinrail_raft_store::state::{Event, Operation, Premise, Rejection, State, TaskChange};
 
 use super::call::ChangeHead;
 use super::resource::checked;
 use super::{Api, status};
-use crate::control::inspection::Checked;
+use crate::control::inspection::{Checked, RoomCheck};
 use crate::raft::calls::CallError;
 use crate::raft::calls::Intent;
 use twinrail_status::tasks::{parse_task_name, task_at};
@@ -20,12 +20,25 @@ use twinrail_status::tasks::{parse_task_name, task_at};
 /// The suffixes of the request IDs of a call's other changes. They are no profile's names.
 const TASK_PART: &str = "*";
 const MARK_PART: &str = "!";
+const UNDO_PART: &str = "!!";
 
 struct Plan {
     /// The moves that an earlier attempt with the same request ID has started.
     replayed: Vec<Move>,
     /// The other profiles, each with its target.
     moves: Vec<(Name, Name)>,
+}
+
+/// The moves that a call has started so far, with the events of all its changes.
+struct Begun {
+    moves: Vec<Move>,
+    events: Vec<Event>,
+}
+
+impl Begun {
+    fn has(&self, profile: &str) -> bool {
+        self.moves.iter().any(|started| started.profile == profile)
+    }
 }
 
 /// The profiles that a call concerns.
@@ -49,45 +62,102 @@ impl Api {
             let target = parse_optional_reference(ResourceKind::Server, target, &Path::Root("target"), problems);
             Some((server?, target?))
         })?;
-        let (plan, is_marked) = {
-            let state = self.read(head.head(), false).await?;
-            let plan = self.plan_evacuation(&state, head, &server, to.as_ref())?;
-            let has_moves = !plan.moves.is_empty() || !plan.replayed.is_empty();
-            let is_shared = state.servers()[&server].value.shared_spare || state.director_beside(&server).is_some();
-            (plan, has_moves || is_shared)
-        };
-        // The mark comes first, so that each move is recorded as a displacement.
-        let outcome = if is_marked { Some(self.set_evacuated(head, &server, true).await?) } else { None };
-        let moves = self.start_moves(head, &server, plan).await?;
+        let plan = |state: &State| self.plan_evacuation(state, head, &server, to.as_ref());
+        let (moves, outcome) = self.relocate(head, &server, true, plan).await?;
         let begin = |parts| TaskChange::BeginEvacuation { server: server.clone(), to, parts };
         Ok(v1::EvacuateServerResponse { task: self.group_moves(head, &server, &moves, begin).await?, moves, outcome })
     }
 
     pub async fn refill(&self, head: &ChangeHead, server: &str) -> Result<v1::RefillServerResponse, Status> {
         let server = checked(|problems| parse_reference(ResourceKind::Server, server, &Path::Root("name"), problems))?;
-        let plan = self.plan_refill(&*self.read(head.head(), false).await?, head, &server)?;
-        let outcome = Some(self.set_evacuated(head, &server, false).await?);
-        let moves = self.start_moves(head, &server, plan).await?;
+        let plan = |state: &State| self.plan_refill(state, head, &server);
+        let (moves, outcome) = self.relocate(head, &server, false, plan).await?;
         let begin = |parts| TaskChange::BeginRefill { server: server.clone(), parts };
         Ok(v1::RefillServerResponse { task: self.group_moves(head, &server, &moves, begin).await?, moves, outcome })
     }
 
-    async fn set_evacuated(&self, head: &ChangeHead, server: &Name, evacuated: bool) -> Result<v1::Outcome, Status> {
-        let head = head.part(server, &MARK_PART);
-        let operation = Operation::SetEvacuated { server: server.clone(), evacuated };
-        Ok(head.outcome(self.change(&head, Intent::Apply(operation)).await?))
+    /// Marks the server, and begins the moves. Returns them, and the outcome of the mark with the warnings about the
+    /// final result.
+    async fn relocate(
+        &self,
+        head: &ChangeHead,
+        server: &Name,
+        evacuated: bool,
+        plan: impl Fn(&State) -> Result<Plan, Status>,
+    ) -> Result<(Vec<Move>, Option<v1::Outcome>), Status> {
+        let room = RoomCheck::new(self.cluster.core(), head.is_preview());
+        // The mark comes first, so that each move is recorded as a displacement, and no other plan chooses the server.
+        let mut mark = loop {
+            let (is_needed, premise) = {
+                let state = self.read(head.head(), false).await?;
+                let Plan { replayed, moves } = plan(&state)?;
+                let is_shared = state.servers()[server].value.shared_spare || state.director_beside(server).is_some();
+                (!evacuated || is_shared || !moves.is_empty() || !replayed.is_empty(), state.premise_on(server, []))
+            };
+            if !is_needed {
+                return Ok((Vec::new(), None));
+            }
+            match self.set_evacuated(head.part(server, &MARK_PART).assuming(premise), server, evacuated).await {
+                Err(refusal) if head.may_plan_again(&refusal) => {}
+                answer => break answer?,
+            }
+        };
+        let mut begun = Begun { moves: Vec::new(), events: mark.applied.events.clone() };
+        if let Err(refusal) = self.start_moves(head, server, plan, &mut begun).await {
+            let has_marked = !head.is_preview() && !mark.applied.events.is_empty();
+            if has_marked && begun.moves.is_empty() && refusal.code() != Code::DeadlineExceeded {
+                _ = self.set_evacuated(head.part(server, &UNDO_PART), server, !evacuated).await;
+            }
+            return Err(refusal);
+        }
+        mark.warnings.extend(room.run(self.cluster.core(), &begun.events));
+        Ok((begun.moves, Some(head.outcome(mark))))
     }
 
-    /// The moves run concurrently, because each one may wait for a server to flush its file systems.
-    async fn start_moves(&self, head: &ChangeHead, server: &Name, plan: Plan) -> Result<Vec<Move>, Status> {
-        let start = |(profile, to): (Name, Name)| async move {
-            let head = head.part(server, &profile);
-            let operation =
-                Operation::ReleaseProfile { profile: profile.clone(), to: Some(to.clone()), if_match: None };
+    async fn set_evacuated(&self, head: ChangeHead, server: &Name, evacuated: bool) -> Result<Checked, Status> {
+        self.change(&head, Intent::Apply(Operation::SetEvacuated { server: server.clone(), evacuated })).await
+    }
+
+    /// The moves run concurrently, because each one may wait for a server to flush its file systems. Those whose target
+    /// has changed meanwhile are planned again.
+    async fn start_moves(
+        &self,
+        head: &ChangeHead,
+        server: &Name,
+        plan: impl Fn(&State) -> Result<Plan, Status>,
+        begun: &mut Begun,
+    ) -> Result<(), Status> {
+        let start = |(operation, premise): (Operation, Option<Premise>)| async move {
+            let Some(Goal::Move { profile, to }) = operation.goal() else { unreachable!("the plan has only moves") };
+            let head = head.part(server, &profile).assuming(premise);
             let checked = self.change(&head, Intent::Apply(operation)).await?;
-            Ok(write_move(&head, &profile, Some(&to), checked))
+            Ok((checked.applied.events.clone(), write_move(&head, &profile, Some(&to), checked)))
         };
-        plan.replayed.into_iter().map(Ok).chain(join_all(plan.moves.into_iter().map(start)).await).collect()
+        loop {
+            let operations = {
+                let state = self.read(head.head(), false).await?;
+                let Plan { mut replayed, mut moves } = plan(&state)?;
+                replayed.retain(|earlier| !begun.has(&earlier.profile));
+                begun.moves.extend(replayed);
+                moves.retain(|(profile, _)| !begun.has(&resource_name(ResourceKind::Profile, profile)));
+                let release = |(profile, to)| Operation::ReleaseProfile { profile, to: Some(to), if_match: None };
+                state.with_premises(moves.into_iter().map(release).collect())
+            };
+            let mut refusals: Vec<Status> = Vec::new();
+            for answer in join_all(operations.into_iter().map(start)).await {
+                match answer {
+                    Ok((events, started)) => {
+                        begun.events.extend(events);
+                        begun.moves.push(started);
+                    }
+                    Err(refusal) => refusals.push(refusal),
+                }
+            }
+            if refusals.is_empty() {
+                return Ok(());
+            }
+            refusals.into_iter().find(|refusal| !head.may_plan_again(refusal)).map_or(Ok(()), Err)?;
+        }
     }
 
     /// Groups the tasks of the moves. There are none in a preview, or before the upgrade is finalised.
@@ -115,6 +185,15 @@ impl Api {
         target: Option<&Name>,
     ) -> Result<Plan, Status> {
         [server].into_iter().chain(target).try_for_each(|name| require_server(state, name))?;
+        let is_arriving = |binding: &Binding| binding.server != *server && binding.target() == Some(server);
+        if let Some((name, _)) =
+            state.profiles().iter().find(|(_, stored)| stored.value.binding.iter().any(is_arriving))
+        {
+            return Err(status::of_call(CallError::InvalidTarget(format!(
+                "profile '{name}' is moving to server '{server}', which would then not be empty; try again when that \
+                 move has ended, or cancel it"
+            ))));
+        }
         let selection = select(state, head, server, |binding| binding.server == *server)?;
         let agents = self.cluster.core().reports.running_agents(state);
         let fleet = fleet(state, &agents);
@@ -169,7 +248,7 @@ fn select<'a>(
 }
 
 fn fitting(decisions: Vec<Decision<'_>>, chosen: Option<&Name>) -> Result<Vec<(Name, Name)>, Status> {
-    let fit = |Decision { profile, target }| {
+    let fit = |Decision { profile, target, .. }| {
         let name = &profile.name;
         target.map(|target| (name.clone(), target.clone())).map_err(|MoveProblem { text, .. }| {
             let text = format!("cannot move profile '{name}': {text}");

@@ -11,8 +11,10 @@ use twinrail_common::config::Mode;
 use twinrail_proto::domain::{KeyId, Role};
 use twinrail_security::{Authority, Kind, SessionToken, api_token, now};
 
+use super::json::named_resource;
 use super::permissions::{Need, need};
 use super::status;
+use crate::cluster::calls::access::{Refused, is_read};
 use crate::cluster::calls::cluster::Cluster;
 use crate::machine::access::caller::Caller;
 use crate::machine::access::caller::Certified;
@@ -41,21 +43,35 @@ pub async fn gate(State(cluster): State<Cluster>, mut request: Request, next: Ne
     let (caller, path) = (Caller::of(request.extensions()), request.uri().path().to_owned());
     let authorization = request.headers().get(http::header::AUTHORIZATION).and_then(|it| it.to_str().ok());
     let session = authorization.and_then(SessionToken::in_header).map(str::to_owned);
+    // Set if the caller is known, but may not make the call.
+    let mut denied = None;
     let admitted = match (session, authorization.and_then(api_token::in_header).map(api_token::hash)) {
-        (Some(token), _) => admit_session(&cluster, &caller, &token, &path).await,
-        (None, Some(hash)) => admit_token(&cluster, &caller, hash, &path).await,
-        (None, None) => admit(&cluster, &caller, &path).await,
+        (Some(token), _) => admit_session(&cluster, &caller, &token, &path, &mut denied).await,
+        (None, Some(hash)) => admit_token(&cluster, &caller, hash, &path, &mut denied).await,
+        (None, None) => admit(&cluster, &caller, &path, &mut denied).await,
     };
     match admitted {
         Ok(admitted) => {
             request.extensions_mut().insert(admitted);
             next.run(request).await
         }
-        Err(status) => status.into_http(),
+        Err(status) => {
+            if let Some(name) = denied {
+                let (method, address) = (method(&path), caller.from.map(|peer| peer.ip()));
+                let resource = if is_read(method) { None } else { named_resource(request).await };
+                cluster.note_refusal(name, Refused { method, resource, address }).await;
+            }
+            status.into_http()
+        }
     }
 }
 
-async fn admit(cluster: &Cluster, caller: &Caller, path: &str) -> Result<Admitted, Status> {
+async fn admit(
+    cluster: &Cluster,
+    caller: &Caller,
+    path: &str,
+    denied: &mut Option<String>,
+) -> Result<Admitted, Status> {
     let (need, security) = (need(path), cluster.security());
     let is_open = match security.mode {
         Mode::Open => true,
@@ -75,7 +91,7 @@ async fn admit(cluster: &Cluster, caller: &Caller, path: &str) -> Result<Admitte
             Err(unknown(format!("the certificate belongs to another cluster: {}", it.certificate.principal)))
         }
         Proof::Certified(it) => match need {
-            Some(need) => admit_certified(cluster, it, need, path).await,
+            Some(need) => admit_certified(cluster, it, need, denied).await,
             None => Err(unimplemented(path)),
         },
         Proof::Nothing | Proof::Anonymous | Proof::Local => Err(unknown(WHO.to_owned())),
@@ -91,7 +107,13 @@ fn method(path: &str) -> &str {
 }
 
 /// A call with a session token never has more rights than the token's user, whatever its connection proves.
-async fn admit_session(cluster: &Cluster, caller: &Caller, token: &str, path: &str) -> Result<Admitted, Status> {
+async fn admit_session(
+    cluster: &Cluster,
+    caller: &Caller,
+    token: &str,
+    path: &str,
+    denied: &mut Option<String>,
+) -> Result<Admitted, Status> {
     let keys = cluster.keys().ok().filter(|_| !matches!(caller.proof, Proof::Nothing));
     let verify = |ca: &Authority| Some((SessionToken::verify(token, ca, now())?, ca.fingerprint()));
     let token = keys.and_then(|it| it.authorities().trusted().find_map(|ca| verify(ca)));
@@ -105,22 +127,20 @@ async fn admit_session(cluster: &Cluster, caller: &Caller, token: &str, path: &s
         Need::Nothing => &Role::ALL,
         Need::UserKey => return Err(status::denied("this call requires a user certificate".to_owned())),
     };
-    let permit = Permission {
-        user: principal.name.clone(),
-        key,
-        roles: roles.to_vec(),
-        is_token: false,
-        session_ca: Some(signer),
-    };
+    let permit = Permission { session_ca: Some(signer), ..Permission::new(principal.name.clone(), key, roles) };
     let admitted = check(cluster, permit).await;
-    if admitted.is_err() {
-        cluster.note_refusal(format!("user {}", principal.name), method(path)).await;
-    }
+    *denied = admitted.is_err().then(|| format!("user {}", principal.name));
     Ok(Admitted { is_session: true, ..admitted? })
 }
 
 /// Like a session token, an API token overrides what the connection proves.
-async fn admit_token(cluster: &Cluster, caller: &Caller, hash: KeyId, path: &str) -> Result<Admitted, Status> {
+async fn admit_token(
+    cluster: &Cluster,
+    caller: &Caller,
+    hash: KeyId,
+    path: &str,
+    denied: &mut Option<String>,
+) -> Result<Admitted, Status> {
     let refuse = |problem: &str| {
         cluster.security().count(Refusal::Unauthenticated);
         status::unauthenticated(problem.to_owned())
@@ -140,8 +160,7 @@ async fn admit_token(cluster: &Cluster, caller: &Caller, hash: KeyId, path: &str
         return Err(refuse(&format!("API token '{token}' of user '{user}' has expired")));
     }
     let name = format!("user {user} (token {token})");
-    let permit =
-        |roles: &[Role]| Permission { user, key: hash, roles: roles.to_vec(), is_token: true, session_ca: None };
+    let permit = |roles: &[Role]| Permission { is_token: true, ..Permission::new(user, hash, roles) };
     let admitted = match need(path).ok_or_else(|| unimplemented(path))? {
         Need::Role(roles) => check(cluster, permit(roles)).await,
         Need::Nothing => check(cluster, permit(&Role::ALL)).await,
@@ -150,13 +169,16 @@ async fn admit_token(cluster: &Cluster, caller: &Caller, hash: KeyId, path: &str
             Err(status::denied("an API token cannot create credentials; use a user certificate".to_owned()))
         }
     };
-    if admitted.is_err() {
-        cluster.note_refusal(name.clone(), method(path)).await;
-    }
+    *denied = admitted.is_err().then(|| name.clone());
     Ok(Admitted { name: Some(name), ..admitted? })
 }
 
-async fn admit_certified(cluster: &Cluster, caller: &Certified, need: Need, path: &str) -> Result<Admitted, Status> {
+async fn admit_certified(
+    cluster: &Cluster,
+    caller: &Certified,
+    need: Need,
+    denied: &mut Option<String>,
+) -> Result<Admitted, Status> {
     let (principal, key) = (&caller.certificate.principal, caller.certificate.key.id());
     let name = format!("{} {}", principal.kind.word(), principal.name);
     let roles = match need {
@@ -175,24 +197,15 @@ async fn admit_certified(cluster: &Cluster, caller: &Certified, need: Need, path
                 "{dates}; run `twinrail user renew` to get a new certificate"
             )));
         }
-        (Kind::User, _) => {
-            let permit = Permission {
-                user: principal.name.clone(),
-                key,
-                roles: roles.to_vec(),
-                is_token: false,
-                session_ca: None,
-            };
-            match check(cluster, permit).await {
-                Ok(admitted) => {
-                    cluster.confirm_certificate(&caller.certificate).await;
-                    return Ok(admitted);
-                }
-                Err(refusal) => refusal,
+        (Kind::User, _) => match check(cluster, Permission::new(principal.name.clone(), key, roles)).await {
+            Ok(admitted) => {
+                cluster.confirm_certificate(&caller.certificate).await;
+                return Ok(admitted);
             }
-        }
+            Err(refusal) => refusal,
+        },
     };
-    cluster.note_refusal(name, method(path)).await;
+    *denied = Some(name);
     Err(refusal)
 }
 

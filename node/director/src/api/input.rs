@@ -1,14 +1,68 @@
 //! Conversion of clients' profiles and adapters into the state machine's input.
 
-use twinrail_proto::domain::ResourceKind;
+use tonic::Status;
+use twinrail_proto::domain::{Name, ResourceKind, Revision};
 use twinrail_proto::grpc::convert::{
-    self, Path, Problems, parse_optional_reference, parse_reference, read_application, read_description, read_each,
-    read_luns, read_map, read_wwn_source,
+    self, Path, Problems, parse_etag, parse_name, parse_optional_reference, parse_reference, read_application,
+    read_description, read_each, read_luns, read_map, read_wwn_source,
 };
 use twinrail_proto::grpc::v1;
 use twinrail_raft_store::state::{ProfileSpec, VhbaSpec, VnicSpec};
 
-pub fn read_profile(message: v1::Profile, at: &Path<'_>, problems: &mut Problems) -> Option<ProfileSpec> {
+use super::resource::checked;
+
+pub struct Creation {
+    pub name: Name,
+    pub server: Option<Name>,
+    pub spec: ProfileSpec,
+    pub omits_on_failure: bool,
+}
+
+pub fn read_creation(request: v1::CreateProfileRequest) -> Result<Creation, Status> {
+    let v1::CreateProfileRequest {
+        profile_id,
+        profile,
+        listed_only,
+        template_macs,
+        template_wwns,
+        template_addresses,
+        server,
+        request_id: _,
+        validate_only: _,
+    } = request;
+    let profile = profile.unwrap_or_default();
+    let omits_on_failure = profile.on_failure() == v1::OnFailure::Unspecified;
+    checked(|problems| {
+        let server = parse_optional_reference(ResourceKind::Server, &server, &Path::Root("server"), problems);
+        let name = parse_name(&profile_id, &Path::Root("profile_id"), problems);
+        let spec = read_profile(profile, &Path::Root("profile"), problems);
+        let (macs, wwns) = (Path::Root("template_macs"), Path::Root("template_wwns"));
+        let template_macs = read_map(template_macs, &macs, problems, |mac, at, it| it.check(at, mac.parse()));
+        let template_wwns = read_map(template_wwns, &wwns, problems, |wwns, at, problems| {
+            let wwpn = problems.check(&at.field("wwpn"), wwns.wwpn.parse());
+            wwpn.zip(problems.check(&at.field("wwnn"), wwns.wwnn.parse()))
+        });
+        let template_addresses =
+            read_map(template_addresses, &Path::Root("template_addresses"), problems, |list, at, problems| {
+                read_each(&list.addresses, &at.field("addresses"), problems)
+            })?;
+        let (template_macs, template_wwns) = (template_macs?, template_wwns?);
+        let spec = ProfileSpec { listed_only, template_macs, template_wwns, template_addresses, ..spec? };
+        Some(Creation { name: name?, server: server?, spec, omits_on_failure })
+    })
+}
+
+/// The profile, the server and the etag of a deployment or move.
+pub fn read_target(name: &str, server: &str, etag: &str) -> Result<(Name, Name, Option<Revision>), Status> {
+    checked(|problems| {
+        let profile = parse_reference(ResourceKind::Profile, name, &Path::Root("name"), problems);
+        let server = parse_reference(ResourceKind::Server, server, &Path::Root("server"), problems);
+        let if_match = parse_etag(etag, &Path::Root("etag"), problems);
+        Some((profile?, server?, if_match?))
+    })
+}
+
+fn read_profile(message: v1::Profile, at: &Path<'_>, problems: &mut Problems) -> Option<ProfileSpec> {
     let description = read_description(&message.description, at, problems);
     let application = read_application(&message, at, problems);
     let template = parse_optional_reference(ResourceKind::Template, &message.template, &at.field("template"), problems);

@@ -19,6 +19,7 @@
 //!               update         updates of a part of what is there
 //!               targets        what the portals of arrays show
 //!               input          adapters and profiles as clients give them ──▶ specs
+//!               batch          many changes in one commit
 //!               overview       the cluster as a whole
 //!               event          changes for watchers
 //!                  │
@@ -34,6 +35,7 @@ mod adapter;
 mod approval;
 mod audit_text;
 mod bandwidth;
+mod batch;
 mod ca_rotation;
 mod call;
 mod defaults;
@@ -95,6 +97,10 @@ pub fn router(cluster: Cluster, metrics: MethodRouter) -> (Routes, HealthReporte
     let mut routes = Routes::builder();
     routes
         .add_service(v1::cluster_service_server::ClusterServiceServer::new(api.clone()))
+        .add_service(
+            v1::configuration_service_server::ConfigurationServiceServer::new(api.clone())
+                .max_decoding_message_size(twinrail_proto::grpc::MAX_CONFIGURATION),
+        )
         .add_service(v1::director_service_server::DirectorServiceServer::new(api.clone()))
         .add_service(v1::server_service_server::ServerServiceServer::new(api.clone()))
         .add_service(v1::lan_service_server::LanServiceServer::new(api.clone()))

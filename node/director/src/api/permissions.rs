@@ -17,7 +17,8 @@ pub enum Need {
 }
 
 const READ: Need = Need::Role(&Role::ALL);
-const ANY_ADMIN: Need = Need::Role(&[ServerAdmin, NetworkAdmin, StorageAdmin, ClusterAdmin]);
+pub const ADMINS: &[Role] = &[ServerAdmin, NetworkAdmin, StorageAdmin, ClusterAdmin];
+const ANY_ADMIN: Need = Need::Role(ADMINS);
 const CLUSTER: Need = Need::Role(&[ClusterAdmin]);
 const SERVERS: Need = Need::Role(&[ServerAdmin, ClusterAdmin]);
 const NETWORK: Need = Need::Role(&[NetworkAdmin, ClusterAdmin]);
@@ -37,6 +38,8 @@ const TABLE: &[(&str, &str, Need)] = &[
     ("twinrail.v1.ClusterService", "UpdateCluster Rebalance UpgradeCluster CancelUpgrade FinalizeUpgrade", CLUSTER),
     ("twinrail.v1.ClusterService", "RebootCluster StopCluster StartCluster", CLUSTER),
     ("twinrail.v1.ClusterService", "RotateCa", Need::Proved(&[ClusterAdmin])),
+    // The handler requires the roles of each change, so that a viewer can check a file for drift.
+    ("twinrail.v1.ConfigurationService", "ApplyConfiguration", READ),
     ("twinrail.v1.DirectorService", "ListDirectors GetDirector ListDirectorPorts", READ),
     ("twinrail.v1.DirectorService", "CreateDirector UpdateDirector RenameDirector DeleteDirector", CLUSTER),
     ("twinrail.v1.DirectorService", "DrainDirector ResumeDirector RestartDirector TransferLeadership", CLUSTER),
@@ -96,6 +99,11 @@ pub fn need(path: &str) -> Option<Need> {
     TABLE.iter().find(|it| it.0 == service && it.1.split(' ').any(|it| it == method)).map(|it| it.2)
 }
 
+/// Of the method `VerbNoun` in `NounService`. Empty if there is none.
+pub fn roles_of(verb: &str, noun: &str) -> &'static [Role] {
+    if let Some(Need::Role(roles)) = need(&format!("/twinrail.v1.{noun}Service/{verb}{noun}")) { roles } else { &[] }
+}
+
 /// The roles that may update a pool, if a LAN or SAN allows it. Its ranges are then part of that network's limits.
 pub fn roles_for_allowed_pool(state: &State, pool: &Name) -> Option<&'static [Role]> {
     if state.lans().values().any(|lan| lan.value.limits.allowed_mac_pools.contains(pool)) {
@@ -127,7 +135,12 @@ mod tests {
         listed.sort();
         assert_eq!(listed, Vec::from_iter(methods.clone()));
         for method in methods.iter().filter(|it| matches!(need(it), Some(READ | Need::Nothing))) {
-            assert!(["/Get", "/List", "/Watch", "/Redeem", "/WhatIf"].iter().any(|it| method.contains(it)), "{method}");
+            assert!(
+                ["/Get", "/List", "/Watch", "/Redeem", "/WhatIf", "/ApplyConfiguration"]
+                    .iter()
+                    .any(|it| method.contains(it)),
+                "{method}"
+            );
         }
     }
 }

@@ -134,10 +134,15 @@ writable! {
     Lan, Lan, "lan", "lan_id", read_lan, CreateLan, UpdateLan { lan };
     San, SanSpec, "san", "san_id", read_san, CreateSan, UpdateSan { san };
     Pool, Pool, "pool", "pool_id", read_pool, CreatePool, UpdatePool { pool };
-    QosPolicy, QosPolicy, "qos_policy", "qos_policy_id", read_qos_policy, CreateQosPolicy, UpdateQosPolicy { policy };
+    QosPolicy, QosPolicy, "qos_policy", "qos_policy_id", read_policy, CreateQosPolicy, UpdateQosPolicy { policy };
     Template, Template, "template", "template_id", read_template, CreateTemplate, UpdateTemplate { template };
     User, User, "user", "user_id", read_user, CreateUser, UpdateUser { user };
     AccessList, AccessList, "access_list", "access_list_id", read_access_list, CreateAccessList, UpdateAccessList { list };
+}
+
+/// A new policy is enforced. An update leaves that as it is.
+fn read_policy(message: v1::QosPolicy, name: Name, at: &Path<'_>, problems: &mut Problems) -> Option<QosPolicy> {
+    Some(QosPolicy { enforced: true, ..read_qos_policy(message, name, at, problems)? })
 }
 
 impl UpdatableResource for Profile {
@@ -247,13 +252,7 @@ impl Api {
     ) -> Result<Changed<T::Message>, Status> {
         let message = self.with_defaults(head.head(), message).await?;
         let at = Path::Root(T::FIELD);
-        let (name, update) = checked(|problems| {
-            let (name, etag) = T::addressed(&message);
-            let name = parse_reference(T::KIND, name, &at.field("name"), problems);
-            let if_match = parse_etag(etag, &at.field("etag"), problems);
-            let update = Update::read(message, mask, if_match?, problems);
-            Some((name?, update?))
-        })?;
+        let (name, update) = Update::of_resource::<T>(message, mask)?;
         let present = |state: &State| {
             let found = T::table(state).get(&name).ok_or_else(|| not_found::<T>(&name))?;
             Ok((found.value.write(stamp(found)), found.modified))

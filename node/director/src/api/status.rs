@@ -18,6 +18,8 @@ pub const DOMAIN: &str = "twinrail.v1";
 const MAX_MESSAGE: usize = 1024;
 /// Blockers that an error names.
 const MAX_BLOCKERS: usize = 3;
+/// Blockers that its details list.
+const MAX_DETAILED_BLOCKERS: usize = 16;
 /// The suggested retry delay when there is no leader. An election takes about a third of a second.
 const RETRY_AFTER: Duration = Duration::from_millis(500);
 
@@ -46,16 +48,17 @@ pub fn of_call(error: CallError) -> Status {
     }
 }
 
-/// The message has room for a few blockers; `validate_only` returns them all.
+/// The message has room for a few blockers, and the details for more. A forced preview returns them all.
 pub fn blocked(blockers: &[Disruption]) -> Status {
     let (named, others) = blockers.split_at(blockers.len().min(MAX_BLOCKERS));
     let mut details = info("CHANGE_BLOCKED", named.first().map(|it| it.resource.as_str()));
     let mut texts = Vec::new();
-    for blocker in named {
+    for blocker in blockers.iter().take(MAX_DETAILED_BLOCKERS) {
         let text = clip(blocker.text.clone(), MAX_MESSAGE / (MAX_BLOCKERS + 1));
         details.add_precondition_failure_violation(blocker.reason().as_str_name(), &blocker.resource, &text);
         texts.push(text);
     }
+    texts.truncate(named.len());
     texts.extend((!others.is_empty()).then(|| format!("and {} more", others.len())));
     let advice = match blockers.iter().all(|it| it.reason() == Reason::DiskFlushing) {
         true => "Try again, with a longer timeout",
@@ -131,6 +134,21 @@ pub fn of_fields(errors: Vec<FieldError>) -> Status {
     let violation = |FieldError { field, problem }| FieldViolation::new(field, problem);
     details.set_bad_request(errors.into_iter().map(violation).collect::<Vec<_>>());
     status(Code::InvalidArgument, message, details)
+}
+
+/// The refusal of one part of a request, with the path of that part before its fields.
+pub fn of_part(path: &str, refusal: Status) -> Status {
+    let Some(found) = refusal.get_details_bad_request() else { return refusal };
+    let in_part = |FieldViolation { field, description, .. }| FieldError {
+        field: format!("{path}.{field}"),
+        problem: description,
+    };
+    of_fields(found.field_violations.into_iter().map(in_part).collect())
+}
+
+/// Whether the commit has found that the state changed after the plan.
+pub fn is_outdated(refusal: &Status) -> bool {
+    refusal.get_details_error_info().is_some_and(|info| info.reason == "PLAN_OUTDATED")
 }
 
 /// `noun` in words, `resource` as a resource name.

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use twinrail_proto::domain::{AdapterKind, Name, ResourceKey, ResourceKind, Revision};
-use twinrail_raft_store::state::{Applied, Operation, Rejection, RequestId};
+use twinrail_raft_store::state::{Applied, Operation, Premise, Rejection, RequestId};
 
 use crate::machine::access::permission::{Denial, Permission};
 use crate::reports::clones::ClaimError;
@@ -109,6 +109,8 @@ pub struct LeaderRequest {
     /// None: no role is needed.
     #[serde(default)]
     pub permit: Option<Permission>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub premise: Option<Premise>,
 }
 
 /// The id of a request whose caller gave no id.

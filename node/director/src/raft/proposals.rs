@@ -9,17 +9,29 @@ use twinrail_control::Event;
 use twinrail_proto::domain::{Name, ResourceKind, Revision};
 use twinrail_raft_store::proposal::Proposal;
 use twinrail_raft_store::raft::TypeConfig;
-use twinrail_raft_store::state::{Applied, Change, Command, Operation, Rejection, Vocabulary};
+use twinrail_raft_store::state::{Applied, Change, Command, Operation, Premise, Rejection, Vocabulary};
 
 use super::calls::{Answer, CallError, Intent, NotLeader, unreadable};
 use super::consensus::Consensus;
 use super::peers::Vote;
 
+/// Half of what the log and a message to a follower can hold.
+const MAX_COMMAND: usize = 32 << 20;
+
 impl Consensus {
     /// A command that this director makes by itself.
     pub fn own_command(&self, operation: Operation) -> Command {
         let (at, actor) = (self.cluster_time(), format!("director {}", self.own));
-        Command { request_id: None, at, actor, intent: 0, rules: self.rules(), operation }
+        Command { request_id: None, at, actor, intent: 0, rules: self.rules(), operation, premise: None }
+    }
+
+    /// Commits a step of a plan that this director has made.
+    pub(crate) async fn propose_planned(
+        &self,
+        operation: Operation,
+        premise: Option<Premise>,
+    ) -> Result<Answer, NotLeader> {
+        self.propose(Command { premise, ..self.own_command(operation) }).await
     }
 
     /// Commits a command. The answer may be a rejection, which is a deterministic answer and no failure.
@@ -28,6 +40,10 @@ impl Consensus {
             Ok(proposal) => proposal,
             Err(error) => return Ok(Err(CallError::Storage(format!("cannot encode the command: {error}")))),
         };
+        if proposal.encoded_len() > MAX_COMMAND {
+            let problem = format!("the change has more than {} MiB in the log; split it", MAX_COMMAND >> 20);
+            return Ok(Err(CallError::InvalidTarget(problem)));
+        }
         let mut written = self.raft.client_write(proposal.clone()).await;
         if waits_for_majority(&written) && self.read_index().await.is_ok() {
             written = self.raft.client_write(proposal).await;

@@ -130,7 +130,8 @@ fn profiles_that_an_earlier_release_put_together_are_listed_if_their_subnets_con
         let spec = VnicSpec { addresses: vec!["10.9.0.5/24".parse().unwrap()], ..spec };
         let operation = Operation::UpdateVnic { profile: name(profile), name: name(profile), spec, if_match: None };
         let rules = Vocabulary::RELEASE_0_5.rules();
-        let command = Command { request_id: None, at: 1, actor: "test".to_owned(), intent: 0, rules, operation };
+        let command =
+            Command { request_id: None, at: 1, actor: "test".to_owned(), intent: 0, rules, operation, premise: None };
         state.apply(Revision(state.revision().0 + 1), &command).unwrap();
     }
     assert_eq!(settled(&detect(&state, &healthy(&state))), ["Warning servers/s1 SubnetConflict a b"]);

@@ -12,7 +12,15 @@ pub fn name(text: &str) -> Name {
 pub fn apply(state: &mut State, operation: Operation) -> Revision {
     let revision = Revision(state.revision().0 + 1);
     let rules = Command::NEWEST_RULES;
-    let command = Command { request_id: None, at: revision.0, actor: "test".to_owned(), intent: 0, rules, operation };
+    let command = Command {
+        request_id: None,
+        at: revision.0,
+        actor: "test".to_owned(),
+        intent: 0,
+        rules,
+        operation,
+        premise: None,
+    };
     state.apply(revision, &command).unwrap().revision
 }
 

@@ -8,7 +8,9 @@ use super::{
     Path, Problems, Stamp, etag, parse_optional_reference, parse_reference, read_description, reference, resource_name,
     timestamp,
 };
-use crate::domain::{AccessList, LanLimits, MAX_RESTRICTION_ENTRIES, MAX_RULES, Name, ResourceKind, Restrictions};
+use crate::domain::{
+    AccessList, AccessRules, LanLimits, MAX_RESTRICTION_ENTRIES, MAX_RULES, Name, ResourceKind, Restrictions,
+};
 use crate::grpc::v1;
 
 pub fn write_access_list(list: &AccessList, stamp: Stamp) -> v1::AccessList {
@@ -31,8 +33,14 @@ pub fn read_access_list(
 ) -> Option<AccessList> {
     let v1::AccessList { name: _, rules, etag: _, create_time: _, update_time: _, description } = message;
     let description = read_description(&description, at, problems);
-    let rules = read_list(&rules, MAX_RULES, &at.field("rules"), problems, parse);
-    Some(AccessList { name, rules: rules?, description: description? })
+    let at = at.field("rules");
+    let written: Vec<AccessRules> = read_list(&rules, MAX_RULES, &at, problems, parse)?;
+    let rules: Vec<_> = written.into_iter().flat_map(|AccessRules(rules)| rules).collect();
+    if rules.len() > MAX_RULES {
+        problems
+            .add(&at, format!("has {} rules, counting each listed port; at most {MAX_RULES} are allowed", rules.len()));
+    }
+    Some(AccessList { name, rules, description: description? })
 }
 
 /// `None` if there are none.

@@ -42,6 +42,12 @@ impl<'a> Draft<'a> {
         self.wwns.let_take_back(wwns);
     }
 
+    /// Keeps pools from allocating these identities, which the command is going to claim.
+    pub fn reserve(&mut self, macs: impl IntoIterator<Item = MacAddress>, wwns: impl IntoIterator<Item = (Wwn, Wwn)>) {
+        macs.into_iter().for_each(|mac| self.macs.reserve(mac));
+        wwns.into_iter().flat_map(<[Wwn; 2]>::from).for_each(|wwn| self.wwns.reserve(wwn));
+    }
+
     /// Returns the ID of a new adapter, and an empty home.
     ///
     /// An adapter that reclaims a deleted adapter's identity also takes over its ID, `former`. A director that still

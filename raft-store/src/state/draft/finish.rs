@@ -12,23 +12,23 @@ use crate::state::effects::effects_of;
 use crate::state::identity::Ledger;
 use crate::state::limits::{FIXED_QUARANTINE_SECONDS, MAX_QUARANTINED};
 use crate::state::record::Versioned;
-use crate::state::stored_resource::{Overlays, StoredResource, for_each_kind};
+use crate::state::stored_resource::{Overlays, Resources, StoredResource, for_each_kind};
 use crate::state::{Audience, Change, Effect, Event, Former, Rejection, rules};
 
 /// A command's changes, worked out and checked.
 #[derive(Debug)]
-pub(in crate::state) struct Changes {
+pub(crate) struct Changes {
     pub revision: Revision,
     pub at: UnixMillis,
-    pub overlays: Overlays,
+    pub(in crate::state) overlays: Overlays,
     pub events: Vec<Event>,
     pub effects: Vec<Effect>,
-    pub released: Released,
+    pub(in crate::state) released: Released,
     /// Reclaimed identities, which leave quarantine early.
     pub macs_back: Vec<MacAddress>,
     pub wwns_back: Vec<Wwn>,
     pub last_adapter: AdapterId,
-    pub extras: Extras,
+    pub(in crate::state) extras: Extras,
 }
 
 /// Identities that enter quarantine, each with the end of its quarantine and its previous owner.
@@ -89,19 +89,22 @@ impl Draft<'_> {
     fn report<T: StoredResource>(&mut self, audience: Audience, events: &mut Vec<Event>, effects: &mut Vec<Effect>) {
         let table = T::table(self.record());
         let (revision, now) = (self.revision, self.now);
+        let describes_fields = self.describes_fields;
         T::overlay_mut(&mut self.overlays).retain(|name, after| {
             let before = table.get(name);
             if before.map(|before| &before.value) == after.as_ref() {
                 return false;
             }
+            let event = event(name, before, after.as_ref(), revision, now);
             if audience == Audience::People {
-                effects.extend(effects_of(
-                    &T::key(name).to_string(),
-                    before.map(|before| &before.value),
-                    after.as_ref(),
-                ));
+                let resource = event.key.to_string();
+                if describes_fields {
+                    effects.extend(effects_of(&resource, before.map(|before| &before.value), after.as_ref()));
+                } else {
+                    effects.push(Effect { resource, change: event.change, field: None, before: None, after: None });
+                }
             }
-            events.push(event(name, before, after.as_ref(), revision, now));
+            events.push(event);
             true
         });
     }
@@ -153,7 +156,8 @@ impl Draft<'_> {
 
     /// A director that is cut off together with the owner's server may use the identity until its grace ends.
     fn rest_until(&self, pool: Option<&Name>, owner: &Profile) -> UnixMillis {
-        let pool = pool.and_then(|pool| self.get::<Pool>(pool));
+        // A batch may delete the pool together with its last user.
+        let pool = pool.and_then(|pool| self.get::<Pool>(pool).or_else(|| Resources::get(self.record(), pool)));
         let seconds = pool.map_or(FIXED_QUARANTINE_SECONDS, |pool| pool.quarantine_seconds);
         let grace = owner.binding.as_ref().map_or(0, |_| self.base.possible_grace(owner).duration().as_secs());
         // A tenth more covers clock drift, as for a lease.

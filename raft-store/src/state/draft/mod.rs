@@ -14,15 +14,17 @@ mod finish;
 mod servers;
 mod subnets;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use twinrail_proto::domain::{
-    AdapterId, DirectorId, KeyId, MacAddress, Name, QuorumGrace, ResourceKey, Revision, Timing, UnixMillis, Wwn,
+    AdapterId, DirectorId, KeyId, MacAddress, Name, QuorumGrace, ResourceKey, ResourceKind, Revision, Timing,
+    UnixMillis, Wwn,
 };
 
 use super::bandwidth::{Admitted, LinkSpeeds};
 use super::identity::Drawing;
 use super::index::Index;
+use super::limits::MAX_NAMED_USERS;
 use super::record::Record;
 use super::rejection::Rejection;
 use super::stored_resource::{Overlay, Overlays, Resources, StoredResource};
@@ -40,6 +42,8 @@ pub(super) struct Draft<'a> {
     /// See [`Command::rules`].
     pub rules: u8,
     overlays: Overlays,
+    /// The number of resources of each kind that the command has created, less those that it has removed.
+    growth: BTreeMap<ResourceKind, isize>,
     macs: Drawing<'a, MacAddress>,
     wwns: Drawing<'a, Wwn>,
     last_adapter: AdapterId,
@@ -52,6 +56,8 @@ pub(super) struct Draft<'a> {
     pub rested: Released,
     /// The command records a binding that a server already runs, so refusing it would only hide that.
     pub records_running_profile: bool,
+    /// Otherwise the effects name only the resources.
+    pub describes_fields: bool,
 }
 
 /// What a command changes outside the tables.
@@ -83,6 +89,7 @@ impl<'a> Draft<'a> {
             now,
             rules: command.rules,
             overlays: Overlays::default(),
+            growth: BTreeMap::new(),
             macs: Drawing::new(&index.macs, &record.quarantined_macs, record.history.of_macs(), now),
             wwns: Drawing::new(&index.wwns, &record.quarantined_wwns, record.history.of_wwns(), now),
             last_adapter: record.last_adapter,
@@ -91,6 +98,7 @@ impl<'a> Draft<'a> {
             renamed: None,
             rested: Released::default(),
             records_running_profile: false,
+            describes_fields: true,
         }
     }
 
@@ -139,11 +147,7 @@ impl<'a> Draft<'a> {
     }
 
     pub fn count<T: StoredResource>(&self) -> usize {
-        let table = T::table(self.record());
-        let overlay = T::overlay(&self.overlays);
-        let added = overlay.iter().filter(|(name, value)| value.is_some() && !table.contains_key(*name)).count();
-        let removed = overlay.iter().filter(|(name, value)| value.is_none() && table.contains_key(*name)).count();
-        table.len() + added - removed
+        T::table(self.record()).len().saturating_add_signed(self.growth.get(&T::KIND).copied().unwrap_or(0))
     }
 
     pub fn create<T: StoredResource>(&mut self, value: T) -> Result<(), Rejection> {
@@ -159,10 +163,16 @@ impl<'a> Draft<'a> {
     }
 
     pub fn put<T: StoredResource>(&mut self, value: T) {
+        if self.get::<T>(value.name()).is_none() {
+            *self.growth.entry(T::KIND).or_default() += 1;
+        }
         self.overlay_mut().insert(value.name().clone(), Some(value));
     }
 
     pub fn remove<T: StoredResource>(&mut self, name: &Name) {
+        if self.get::<T>(name).is_some() {
+            *self.growth.entry(T::KIND).or_default() -= 1;
+        }
         self.overlay_mut::<T>().insert(name.clone(), None);
     }
 
@@ -178,14 +188,12 @@ impl<'a> Draft<'a> {
         overlay.get_mut(name).and_then(Option::as_mut).ok_or_else(not_found)
     }
 
-    /// Checks that the resource existed before the command, and that it matches the etag if one is given.
+    /// Checks that the resource exists, and that it matched the etag before the command if one is given.
     pub fn check_etag<T: StoredResource>(&self, name: &Name, if_match: Option<Revision>) -> Result<(), Rejection> {
         let not_found = || Rejection::NotFound { key: T::key(name), field: None };
+        let Some(seen) = if_match else { return self.require::<T>(name).map(drop) };
         let present = T::table(self.record()).get(name).ok_or_else(not_found)?.modified;
-        match if_match {
-            Some(seen) if seen != present => Err(Rejection::StaleEtag { key: T::key(name), seen, present }),
-            _ => Ok(()),
-        }
+        if seen == present { Ok(()) } else { Err(Rejection::StaleEtag { key: T::key(name), seen, present }) }
     }
 
     fn overlay_mut<T: StoredResource>(&mut self) -> &mut Overlay<T> {
@@ -197,16 +205,17 @@ impl<'a> Draft<'a> {
         self.all::<T>().filter(|it| wanted(it)).map(|it| it.name().clone()).collect()
     }
 
-    /// Rejects the deletion of a resource that has `users`, and names the first of them.
+    /// Rejects the deletion of a resource that has `users`, and names the first ones.
     pub fn check_unreferenced(
         &self,
         key: ResourceKey,
         mut users: impl Iterator<Item = String>,
     ) -> Result<(), Rejection> {
-        match users.next() {
-            None => Ok(()),
-            Some(by) => Err(Rejection::Referenced { key, by, others: users.count() }),
+        let named: Vec<String> = users.by_ref().take(MAX_NAMED_USERS).collect();
+        if named.is_empty() {
+            return Ok(());
         }
+        Err(Rejection::Referenced { key, by: named.join(", "), others: users.count() })
     }
 }
 

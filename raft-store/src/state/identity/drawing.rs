@@ -17,6 +17,7 @@ pub(in crate::state) struct Drawing<'a, I> {
     returned: BTreeSet<u64>,
     /// The identities that this command has allocated, each with its adapter's resource name.
     taken: BTreeMap<u64, String>,
+    /// The same, and the reserved ones.
     taken_runs: Runs,
     /// The quarantined identities that each adapter may reclaim, newest last.
     own: BTreeMap<&'a str, Vec<(I, &'a Former)>>,
@@ -57,6 +58,11 @@ impl<'a, I: Identity> Drawing<'a, I> {
         for (identity, former) in former {
             self.own.entry(&former.adapter).or_default().push((*identity, former));
         }
+    }
+
+    /// Leaves the identity to [`Self::claim`].
+    pub fn reserve(&mut self, identity: I) {
+        self.taken_runs.insert(identity.number());
     }
 
     /// Allocates an identity from `ranges`: the newest one that `taker` may reclaim, or else the lowest unused one,

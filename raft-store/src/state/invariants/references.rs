@@ -4,7 +4,7 @@ use twinrail_proto::domain::{AccessList, Lan, Pool, Profile, QosPolicy, Resource
 
 use crate::state::State;
 use crate::state::index::occupied;
-use crate::state::stored_resource::{StoredResource, for_each_kind};
+use crate::state::stored_resource::StoredResource;
 
 pub(super) fn check(state: &State) -> Vec<String> {
     let mut named: Vec<(String, ResourceKey)> = Vec::new();
@@ -42,14 +42,8 @@ pub(super) fn check(state: &State) -> Vec<String> {
     for (name, san) in state.sans() {
         named.extend(san.value.allowed_wwn_pools.iter().map(|pool| (San::key(name).to_string(), Pool::key(pool))));
     }
-    let missing = named.into_iter().filter(|(_, key)| !exists(state, key));
+    let missing = named.into_iter().filter(|(_, key)| !state.has(key));
     missing.map(|(by, key)| format!("{by} refers to missing {key}")).chain(uplinks(state)).collect()
-}
-
-fn exists(state: &State, key: &ResourceKey) -> bool {
-    let mut found = false;
-    for_each_kind!(T => found |= key.kind == T::KIND && T::table(&state.record).contains_key(&key.name));
-    found
 }
 
 fn uplinks(state: &State) -> impl Iterator<Item = String> {

@@ -29,11 +29,16 @@ pub(super) fn settle(draft: &mut Draft<'_>) -> Result<(), Rejection> {
     if reserves_gateways {
         used.extend(all_gateways(draft));
     }
-    let used_before: BTreeSet<IpAddr> = draft.record().history.addresses.iter().copied().collect();
+    let history = &draft.record().history.addresses;
+    let deleted = draft.touched::<Profile>().filter(|name| draft.get::<Profile>(name).is_none());
+    let deleted = deleted.filter_map(|name| draft.base.profiles().get(name)).flat_map(|it| it.value.vnics.values());
+    let released = deleted.flat_map(|vnic| &vnic.addresses).map(|address| address.ip());
+    let used_before: Vec<IpAddr> = history.iter().copied().chain(released).collect();
+    let mut allocator = Allocator::new(used, &used_before);
     for (profile, name) in &changed {
         let path = adapter_path(profile, AdapterKind::Vnic, name);
         let mut vnic = draft.require::<Profile>(profile)?.vnics[name].clone();
-        allocate(draft, &mut vnic, &mut used, &used_before, &path)?;
+        allocate(draft, &mut vnic, &mut allocator, &path)?;
         check(&vnic, &path)?;
         if reserves_gateways {
             check_gateways(draft, &vnic, &path)?;
@@ -41,6 +46,36 @@ pub(super) fn settle(draft: &mut Draft<'_>) -> Result<(), Rejection> {
         draft.edit::<Profile>(profile)?.vnics.insert(name.clone(), vnic);
     }
     check_unique(draft, &changed)
+}
+
+/// Goes through each pool once, however many addresses the command allocates.
+struct Allocator<'a> {
+    used: BTreeSet<IpAddr>,
+    /// The longest unused first.
+    used_before: &'a [IpAddr],
+    candidates: BTreeMap<Name, Box<dyn Iterator<Item = HostAddress> + 'a>>,
+}
+
+impl<'a> Allocator<'a> {
+    fn new(used: BTreeSet<IpAddr>, used_before: &'a [IpAddr]) -> Self {
+        Self { used, used_before, candidates: BTreeMap::new() }
+    }
+
+    fn next_free(&mut self, pool: &Name, ranges: &IpRanges) -> Option<HostAddress> {
+        let candidates = self.candidates.entry(pool.clone()).or_insert_with(|| {
+            let (history, ranges) = (self.used_before, ranges.to_vec());
+            let all = ranges.into_iter().flat_map(addresses_in);
+            let again = all.clone();
+            let used_before: BTreeSet<IpAddr> = history.iter().copied().collect();
+            let unused = all.filter(move |address| !used_before.contains(&address.ip()));
+            let longest_unused = std::iter::once_with(move || {
+                let of_pool: BTreeMap<IpAddr, HostAddress> = again.map(|address| (address.ip(), address)).collect();
+                history.iter().filter_map(move |ip| of_pool.get(ip).copied())
+            });
+            Box::new(unused.chain(longest_unused.flatten()))
+        });
+        candidates.find(|address| !self.used.contains(&address.ip()))
+    }
 }
 
 /// The vNICs whose IP settings are new or changed. Changes of homes are far more frequent, and skip the address checks.
@@ -57,18 +92,13 @@ fn before<'a>(draft: &Draft<'a>, vnic: &Vnic) -> Option<&'a Vnic> {
     draft.base.adapter(vnic.id)?.0.vnics.values().find(|it| it.id == vnic.id)
 }
 
-fn allocate(
-    draft: &Draft<'_>,
-    vnic: &mut Vnic,
-    used: &mut BTreeSet<IpAddr>,
-    used_before: &BTreeSet<IpAddr>,
-    path: &str,
-) -> Result<(), Rejection> {
+fn allocate(draft: &Draft<'_>, vnic: &mut Vnic, allocator: &mut Allocator<'_>, path: &str) -> Result<(), Rejection> {
     let (old_addresses, old_pools) =
         before(draft, vnic).map(|it| (&it.addresses[..], &it.settings.ip_pools[..])).unwrap_or_default();
     let removed = old_pools.iter().filter(|it| !vnic.settings.ip_pools.contains(it));
-    // A pool that this command renames is no longer found, and releases nothing.
-    for ranges in removed.filter_map(|it| ranges_of(draft.get(it)?)) {
+    // A pool that this command renames releases nothing.
+    let removed = removed.filter(|_| draft.renamed.is_none());
+    for ranges in removed.filter_map(|it| ranges_of(&draft.base.pools().get(it)?.value)) {
         vnic.addresses.retain(|it| !(is_in(ranges, *it) && old_addresses.contains(it)));
     }
     for pool in &vnic.settings.ip_pools {
@@ -77,17 +107,11 @@ fn allocate(
             continue;
         }
         let kept = old_addresses.iter().copied().find(|it| is_in(ranges, *it));
-        let free = || ranges.iter().copied().flat_map(addresses_in).filter(|it| !used.contains(&it.ip()));
-        let unused = || free().find(|address| !used_before.contains(&address.ip()));
-        let longest_unused = || {
-            let free: BTreeMap<IpAddr, HostAddress> = free().map(|address| (address.ip(), address)).collect();
-            draft.record().history.addresses.iter().find_map(|ip| free.get(ip).copied())
-        };
-        let Some(address) = kept.or_else(unused).or_else(longest_unused) else {
+        let Some(address) = kept.or_else(|| allocator.next_free(pool, ranges)) else {
             let (field, pool) = (path.to_owned(), pool.clone());
             return Err(Rejection::PoolExhausted { field, pool, resting: 0, first_returns_in: None, retired: None });
         };
-        used.insert(address.ip());
+        allocator.used.insert(address.ip());
         vnic.addresses.push(address);
     }
     vnic.addresses.sort();
@@ -144,6 +168,9 @@ fn check_gateways(draft: &Draft<'_>, vnic: &Vnic, path: &str) -> Result<(), Reje
             let is_concerned = other.id == vnic.id || is_new && scope(other) == (lan, vlan);
             is_concerned && other.settings.routes.iter().any(|route| route.gateway() == Some(ip))
         };
+        if !is_new && !routes_through(vnic) {
+            continue;
+        }
         for profile in draft.all::<Profile>() {
             if let Some(other) = profile.vnics.values().find(|other| routes_through(other)) {
                 let user = adapter_path(&profile.name, AdapterKind::Vnic, &other.name);

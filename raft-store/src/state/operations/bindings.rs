@@ -24,6 +24,7 @@ pub(super) fn bind(
         return Err(Rejection::ServerIsSpare { profile: profile.clone(), server: server.clone() });
     }
     displacements::on_chosen(draft, server)?;
+    draft.edit::<Profile>(profile)?.last_move.take_if(|record| record.is_preemption());
     begin(draft, profile, server.clone(), homes)
 }
 
@@ -205,7 +206,7 @@ mod tests {
 
     fn apply(state: &mut State, operation: Operation) {
         let (actor, rules) = ("test".to_owned(), Command::NEWEST_RULES);
-        let command = Command { request_id: None, at: 1, actor, intent: 0, rules, operation };
+        let command = Command { request_id: None, at: 1, actor, intent: 0, rules, operation, premise: None };
         state.apply(Revision(state.revision().0 + 1), &command).unwrap();
         assert_eq!(state.validate(), Ok(()));
     }

@@ -8,6 +8,7 @@ use twinrail_proto::domain::{
 
 use crate::state::draft::Draft;
 use crate::state::limits::{MAX_MACHINE_TEXT, MAX_VNIC_NAME, RESERVED_DEVICE_NAMES};
+use crate::state::references::references;
 use crate::state::stored_resource::StoredResource;
 use crate::state::{Rejection, VhbaSpec, rules};
 
@@ -127,4 +128,9 @@ pub(super) fn check_adapter_count(what: impl FnOnce() -> String, count: usize) -
         return Err(Rejection::LimitReached { field: None, what: format!("adapters of {}", what()), limit });
     }
     Ok(())
+}
+
+pub(super) fn check_unused(draft: &Draft<'_>, key: &ResourceKey) -> Result<(), Rejection> {
+    let users = references(draft).filter(|reference| reference.is_to(key)).map(|reference| reference.user());
+    draft.check_unreferenced(key.clone(), users)
 }

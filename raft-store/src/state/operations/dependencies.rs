@@ -13,6 +13,7 @@ use crate::state::stored_resource::StoredResource;
 
 /// Runs after every operation, because an updating template also changes the dependencies of its profiles.
 pub(super) fn check_edited(draft: &Draft<'_>) -> Result<(), Rejection> {
+    let mut cleared = BTreeSet::new();
     for profile in draft.edited::<Profile>() {
         let after = &profile.application.settings.after;
         let before = draft.base.profiles().get(&profile.name).map(|stored| &stored.value.application.settings.after);
@@ -27,7 +28,7 @@ pub(super) fn check_edited(draft: &Draft<'_>) -> Result<(), Rejection> {
         for name in after {
             draft.refer::<Profile>(name, || field.clone())?;
         }
-        if let Some(cycle) = cycle_through(draft, &profile.name) {
+        if let Some(cycle) = find_cycle(draft, &profile.name, &mut cleared) {
             let problem = format!("these profiles would wait for each other: {}", cycle.join(" after "));
             return Err(invalid(&field, problem));
         }
@@ -35,26 +36,25 @@ pub(super) fn check_edited(draft: &Draft<'_>) -> Result<(), Rejection> {
     Ok(())
 }
 
-/// Refuses the deletion of a profile that another one starts after.
-pub(super) fn check_unneeded(draft: &Draft<'_>, name: &Name) -> Result<(), Rejection> {
-    let dependents = draft.all::<Profile>().filter(|profile| profile.application.settings.after.contains(name));
-    draft.check_unreferenced(Profile::key(name), dependents.map(|profile| Profile::key(&profile.name).to_string()))
-}
-
-/// The names on a path from the profile back to itself. It does not recurse, because a chain can be long.
-fn cycle_through<'a>(draft: &'a Draft<'_>, start: &'a Name) -> Option<Vec<&'a str>> {
+/// The names on a cycle that can be reached from the profile. `cleared` has the profiles from which none can, so that
+/// each is visited once for the whole command. It does not recurse, because a chain can be long.
+fn find_cycle<'a>(draft: &'a Draft<'_>, start: &'a Name, cleared: &mut BTreeSet<&'a Name>) -> Option<Vec<&'a str>> {
     let dependencies =
         |name| draft.get::<Profile>(name).into_iter().flat_map(|profile| &profile.application.settings.after);
-    let mut visited = BTreeSet::new();
+    let mut entered = BTreeSet::from([start]);
     let mut path = vec![(start, dependencies(start))];
-    while let Some((_, untried)) = path.last_mut() {
+    while let Some((current, untried)) = path.last_mut() {
         match untried.next() {
-            Some(next) if next == start => {
-                return Some(path.iter().map(|(name, _)| *name).chain([start]).map(Name::as_str).collect());
+            Some(next) if cleared.contains(next) => {}
+            Some(next) if entered.insert(next) => path.push((next, dependencies(next))),
+            Some(next) => {
+                let cycle = path.iter().map(|(name, _)| *name).skip_while(|name| *name != next);
+                return Some(cycle.chain([next]).map(Name::as_str).collect());
             }
-            Some(next) if visited.insert(next) => path.push((next, dependencies(next))),
-            Some(_) => {}
-            None => _ = path.pop(),
+            None => {
+                cleared.insert(current);
+                path.pop();
+            }
         }
     }
     None

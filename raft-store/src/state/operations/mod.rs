@@ -4,6 +4,7 @@ mod access_lists;
 mod adapters;
 pub(super) mod addresses;
 mod applications;
+mod batch;
 mod bindings;
 mod checks;
 mod claims;
@@ -76,6 +77,7 @@ pub(super) fn run<'a>(draft: &mut Draft<'a>, command: &'a Command) -> Result<(),
 fn run_on_machines(draft: &mut Draft<'_>, operation: &Operation) -> Result<(), Rejection> {
     use Operation::*;
     match operation {
+        ApplyBatch(batch) => batch::run(draft, batch),
         Found { cluster } => found(draft, cluster),
         // `State::apply_for` has already corrected the time, because a draft's time cannot go back.
         CorrectTime => Ok(()),
@@ -165,6 +167,9 @@ fn run_on_profiles(draft: &mut Draft<'_>, operation: &Operation) -> Result<(), R
             vnics::add(draft, profile, name, spec, "vnic", None)
         }
         UpdateVnic { profile, name, spec, if_match } => vnics::update(draft, profile, name, spec, *if_match),
+        SetVnicAddresses { profile, name, addresses, device_name, if_match } => {
+            vnics::set_addresses(draft, profile, name, addresses.as_deref(), device_name.as_deref(), *if_match)
+        }
         DeleteVnic { profile, name, if_match } => {
             adapters::delete(draft, profile, (AdapterKind::Vnic, name), *if_match)
         }

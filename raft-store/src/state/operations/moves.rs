@@ -6,6 +6,7 @@
 //!   lost server:  Replace ──▶ (CompleteRelease) ──▶ Finish,  or Stay
 //!   failure:      Relocate or Revert ──▶ Release ──▶ (CompleteRelease) ──▶ Finish
 //!   shutdown:     HandOver, and then the same
+//!   room:         MakeRoom ──▶ Release ──▶ (CompleteRelease)
 //!   live:         Prepare ──▶ Switch ──▶ (CompleteRelease)
 //! ```
 //!
@@ -78,6 +79,12 @@ pub(super) fn advance(
             let text = format!("server {} is shutting down", binding.server);
             let cause = MoveProblem { reason: ProfileMove::SHUTTING_DOWN.to_owned(), text };
             leave_after_failure(draft, profile, binding.server, spare, &cause, false)
+        }
+        (MoveStep::MakeRoom { needed_by }, None, BindingPhase::Active) => {
+            let text = format!("profile {needed_by} has a higher priority, and needed the room on {}", binding.server);
+            let failure = Some(MoveProblem { reason: ProfileMove::PREEMPTED.to_owned(), text });
+            stop(draft, profile, None, false)?;
+            keep(draft, profile, ProfileMove { failure, ..new(draft, binding.server) })
         }
         (MoveStep::Prepare { to }, None, BindingPhase::Active) => vms::prepare(draft, profile, to),
         (MoveStep::Prepare { .. }, ..) => Err(Rejection::MoveInProgress { profile: profile.clone() }),

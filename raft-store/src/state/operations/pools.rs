@@ -18,9 +18,22 @@ pub(super) fn create(draft: &mut Draft<'_>, pool: &Pool) -> Result<(), Rejection
 }
 
 pub(super) fn update(draft: &mut Draft<'_>, pool: &Pool, if_match: Option<Revision>) -> Result<(), Rejection> {
+    replace(draft, pool, if_match)?;
+    check_result(draft, pool)
+}
+
+/// Needs [`check_result`].
+pub(super) fn replace(draft: &mut Draft<'_>, pool: &Pool, if_match: Option<Revision>) -> Result<(), Rejection> {
     draft.check_etag::<Pool>(&pool.name, if_match)?;
+    draft.put(pool.clone());
+    Ok(())
+}
+
+/// Checks a pool that the draft has created or replaced.
+pub(super) fn check_result(draft: &Draft<'_>, pool: &Pool) -> Result<(), Rejection> {
     check(draft, pool)?;
-    let present = &draft.require::<Pool>(&pool.name)?.ranges;
+    let Some(before) = draft.base.pools().get(&pool.name).map(|stored| &stored.value) else { return Ok(()) };
+    let present = &before.ranges;
     if discriminant(present) != discriminant(&pool.ranges) {
         let present = match present {
             PoolRanges::Mac(_) => "of MACs",
@@ -30,10 +43,7 @@ pub(super) fn update(draft: &mut Draft<'_>, pool: &Pool, if_match: Option<Revisi
         let (field, present) = ("pool.ranges".to_owned(), present.to_owned());
         return Err(Rejection::Immutable { field, key: Pool::key(&pool.name), present });
     }
-    let before = draft.require::<Pool>(&pool.name)?;
-    draft.all::<Profile>().try_for_each(|profile| check_drawn_kept(before, pool, profile))?;
-    draft.put(pool.clone());
-    Ok(())
+    draft.all::<Profile>().try_for_each(|profile| check_drawn_kept(before, pool, profile))
 }
 
 /// `State::commit` releases the WWNs, because they are not part of the resource.

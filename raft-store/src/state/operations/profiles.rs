@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use twinrail_proto::domain::{Name, Profile, Revision, Template, TemplateMode};
 
-use super::checks::{check_adapter_count, invalid};
-use super::{applications, dependencies, vhbas, vnics};
+use super::checks::{check_adapter_count, check_unused, invalid};
+use super::{applications, vhbas, vnics};
 use crate::state::draft::Draft;
 use crate::state::stored_resource::StoredResource;
 use crate::state::{ProfileSpec, Rejection};
@@ -81,7 +81,7 @@ pub(super) fn delete(draft: &mut Draft<'_>, name: &Name, if_match: Option<Revisi
     if let Some(binding) = &draft.require::<Profile>(name)?.binding {
         return Err(Rejection::StillBound { profile: name.clone(), server: binding.server.clone() });
     }
-    dependencies::check_unneeded(draft, name)?;
+    check_unused(draft, &Profile::key(name))?;
     draft.remove::<Profile>(name);
     Ok(())
 }

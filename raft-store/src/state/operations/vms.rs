@@ -48,7 +48,10 @@ pub(super) fn check_edited(draft: &Draft<'_>) -> Result<(), Rejection> {
             let problem = "a virtual machine or a diskless server already has its own network";
             return Err(invalid(&field, problem.to_owned()));
         }
-        if changes_devices(draft.record().profiles.get(&it.name).map(|it| &it.value), it) {
+        let before = draft.record().profiles.get(&it.name).map(|it| &it.value);
+        // A batch can create or change a profile, and then deploy it.
+        let was_deployed = before.map_or(draft.renamed.is_some(), |before| before.binding.is_some());
+        if was_deployed && changes_devices(before, it) {
             return Err(Rejection::VmDeployed { profile: it.name_there().clone() });
         }
     }

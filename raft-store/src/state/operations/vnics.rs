@@ -1,6 +1,8 @@
 //! vNICs of a profile.
 
-use twinrail_proto::domain::{AdapterKind, MacAddress, MacSource, Name, Profile, Revision, Vnic, VnicTemplate};
+use twinrail_proto::domain::{
+    AdapterKind, HostAddress, MacAddress, MacSource, Name, Profile, Revision, Vnic, VnicTemplate,
+};
 
 use super::adapters::{check_changeable, field, vnic_spec};
 use super::homes::reset;
@@ -45,6 +47,29 @@ pub(super) fn update(
     }
     edited.vnics.insert(name.clone(), vnic);
     Ok(())
+}
+
+pub(super) fn set_addresses(
+    draft: &mut Draft<'_>,
+    profile: &Name,
+    name: &Name,
+    addresses: Option<&[HostAddress]>,
+    device_name: Option<&str>,
+    if_match: Option<Revision>,
+) -> Result<(), Rejection> {
+    draft.check_etag::<Profile>(profile, if_match)?;
+    let missing = || Rejection::AdapterNotFound { adapter: adapter_path(profile, KIND, name) };
+    let present = draft.require::<Profile>(profile)?.vnics.get(name).ok_or_else(missing)?;
+    let device_name = device_name.or(present.device_name.as_ref().map(Name::as_str)).filter(|name| !name.is_empty());
+    let spec = VnicSpec {
+        addresses: addresses.unwrap_or(&present.addresses).to_vec(),
+        device_name: device_name.map(str::to_owned),
+        ..VnicSpec::new(present.settings.clone(), present.mac_source.clone())
+    };
+    if spec.addresses == present.addresses && device_name == present.device_name.as_ref().map(Name::as_str) {
+        return Ok(());
+    }
+    update(draft, profile, name, &spec, None)
 }
 
 /// Addresses and the device name belong to the profile, even if an updating template defines the vNIC. A command

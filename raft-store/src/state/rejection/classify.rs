@@ -46,6 +46,8 @@ impl Rejection {
             Self::AdapterExists { .. } => (AlreadyExists, "ADAPTER_EXISTS"),
             Self::DirectorIdTaken { .. } => (AlreadyExists, "DIRECTOR_ID_TAKEN"),
             Self::StaleEtag { .. } => (Aborted, "STALE_ETAG"),
+            Self::PlanOutdated { .. } => (Aborted, "PLAN_OUTDATED"),
+            Self::InBatch { cause, .. } => cause.classified(),
             Self::TimingChanged => (Aborted, "TIMING_CHANGED"),
             Self::StaleEpoch { .. } => (Aborted, "STALE_EPOCH"),
             Self::StaleRelease { .. } => (Aborted, "STALE_RELEASE"),
@@ -78,6 +80,7 @@ impl Rejection {
             Self::NothingPending { .. } => (FailedPrecondition, "NOTHING_PENDING"),
             Self::SameServer { .. } => (InvalidArgument, "SAME_SERVER"),
             Self::ServerIsSpare { .. } => (FailedPrecondition, "SERVER_IS_SPARE"),
+            Self::ServerInMaintenance { .. } => (FailedPrecondition, "SERVER_IN_MAINTENANCE"),
             Self::ServerFull { .. } => (ResourceExhausted, "SERVER_FULL"),
             Self::BandwidthExceeded { .. } => (ResourceExhausted, "BANDWIDTH_EXCEEDED"),
             Self::DeviceNameTaken { .. } => (FailedPrecondition, "DEVICE_NAME_TAKEN"),
@@ -138,6 +141,7 @@ impl Rejection {
             Self::NotFound { key, .. }
             | Self::AlreadyExists { key }
             | Self::StaleEtag { key, .. }
+            | Self::PlanOutdated { key }
             | Self::Referenced { key, .. }
             | Self::NotAllowedOnNetwork { network: key, .. }
             | Self::Immutable { key, .. }
@@ -150,6 +154,7 @@ impl Rejection {
             | Self::TemplateConflict { adapter, .. }
             | Self::ForeignAdapter { adapter, .. }
             | Self::HomeWithoutServer { adapter } => Some(adapter.clone()),
+            Self::InBatch { cause, .. } => cause.resource(),
             Self::BandwidthExceeded { load } => Some(load.link.machine().to_string()),
             Self::IdentityInUse { holder, .. } => Some(holder.clone()),
             other => other.owner().map(|(kind, name)| ResourceKey { kind, name: name.clone() }.to_string()),
@@ -178,6 +183,7 @@ impl Rejection {
             | Self::VmDeployed { profile }
             | Self::SameServer { profile, .. } => Some((ResourceKind::Profile, profile)),
             Self::ServerIsSpare { server, .. }
+            | Self::ServerInMaintenance { server, .. }
             | Self::ServerFull { server, .. }
             | Self::DeviceNameTaken { server, .. }
             | Self::SubnetConflict { server, .. }

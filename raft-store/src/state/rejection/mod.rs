@@ -13,7 +13,7 @@ pub use classify::RejectionKind;
 
 use super::LinkLoad;
 
-/// `field` is the path in the request; `adapter`, `by` and `holder` are resource names.
+/// `field` is the path in the request; `adapter` and `holder` are resource names, and `by` is a list of them.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 #[serde(rename_all = "snake_case")]
 pub enum Rejection {
@@ -47,6 +47,11 @@ pub enum Rejection {
         "{key} was modified: it is at revision {present}, but the request expected {seen}; read it again and retry"
     )]
     StaleEtag { key: ResourceKey, seen: Revision, present: Revision },
+    #[error("{key} has changed since this change was planned; try again")]
+    PlanOutdated { key: ResourceKey },
+    /// Of one change in a batch.
+    #[error("{resource}: {cause}")]
+    InBatch { resource: String, cause: Box<Rejection> },
     #[error("the cluster's timing was modified concurrently; read it again and retry")]
     TimingChanged,
     #[error("{adapter} is at epoch {present}, but the request expected {seen}; read the current state and retry")]
@@ -143,6 +148,8 @@ pub enum Rejection {
          server, then move it if needed"
     )]
     ServerIsSpare { profile: Name, server: Name },
+    #[error("server '{server}' {}, or use `twinrail profile deploy`", unavailable_text(server, *is_evacuated))]
+    ServerInMaintenance { server: Name, is_evacuated: bool },
     #[error(
         "server '{server}' would have {needed} adapters, but its limit is {limit}; choose another server or raise \
          the limit"
@@ -219,6 +226,12 @@ pub enum Rejection {
     NotDeletable { key: ResourceKey },
 }
 
+impl Rejection {
+    pub(super) fn in_change_of(self, resource: &str) -> Self {
+        Self::InBatch { resource: resource.to_owned(), cause: Box::new(self) }
+    }
+}
+
 /// Why a director cannot serve an adapter.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 #[serde(rename_all = "snake_case")]
@@ -238,6 +251,13 @@ pub enum Unfitness {
 
 fn named_by(field: &Option<String>) -> String {
     field.as_ref().map(|field| format!(" (referenced by {field})")).unwrap_or_default()
+}
+
+fn unavailable_text(server: &Name, is_evacuated: bool) -> String {
+    match is_evacuated {
+        true => format!("is evacuated; try again after `twinrail server refill {server}`"),
+        false => format!("is in maintenance; try again after `twinrail server update {server} --no-maintenance`"),
+    }
 }
 
 fn id_taken(id: DirectorId, holder: &Option<Name>) -> String {

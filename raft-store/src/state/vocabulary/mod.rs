@@ -19,6 +19,10 @@ impl Operation {
         match self {
             RepeatAnswer | Found { cluster: _ } | CorrectTime | Outrun { revision: _, epoch: _ } => Vocabulary::OLDEST,
             TakeBack { operation, macs, wwns } => highest([operation.vocabulary(), macs.level(), wwns.level()]),
+            ApplyBatch(_) | SetVnicAddresses { profile: _, name: _, addresses: _, device_name: _, if_match: _ } => {
+                highest(self.batch().iter().flat_map(|batch| &batch.changes).map(Self::vocabulary))
+                    .max(Vocabulary::RELEASE_0_6)
+            }
             Finalize { level, luns, quorum_grace } => {
                 highest([Vocabulary(*level), luns.level(), Vocabulary::RELEASE_0_6.when(quorum_grace.is_some())])
             }
@@ -42,8 +46,10 @@ impl Operation {
             CreateUser(user) | UpdateUser { user, if_match: _ } => user.level(),
             CreateApiToken { user: _, name: _, token: _ }
             | DeleteApiToken { user: _, name: _ }
-            | SetUserKey { user: _, key: _ }
-            | NoteRefusal { method: _ } => Vocabulary::OLDEST,
+            | SetUserKey { user: _, key: _ } => Vocabulary::OLDEST,
+            NoteRefusal { method: _, resource, address } => {
+                Vocabulary::RELEASE_0_6.when(resource.is_some() || address.is_some())
+            }
             NoteToken { machine } => machine.level(),
 
             CreateLan(lan) | UpdateLan { lan, if_match: _ } => lan.level(),
@@ -113,7 +119,7 @@ impl Level for MoveStep {
             Self::Relocate { spare: _, failure, force: _ } | Self::Revert { to: _, failure, force: _ } => {
                 failure.level()
             }
-            Self::HandOver { spare: _ } => Vocabulary::RELEASE_0_6,
+            Self::HandOver { spare: _ } | Self::MakeRoom { needed_by: _ } => Vocabulary::RELEASE_0_6,
             Self::Switch(target) => target.level(),
         }
     }

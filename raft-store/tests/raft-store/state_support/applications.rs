@@ -36,6 +36,7 @@ pub fn application(words: &mut Line<'_>) -> Application {
             apart: words.option("apart").map(|group| name(&group)),
             quorum_grace: words.option("grace").map(|grace| parse(&grace)),
             after: std::iter::from_fn(|| words.option("after")).map(|other| name(&other)).collect(),
+            memory: words.option("memory").map(|size| parse(&size)).unwrap_or_default(),
             own_network: words.flag("own-network"),
             ..Settings::default()
         },

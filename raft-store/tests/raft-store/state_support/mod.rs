@@ -14,11 +14,12 @@
 //!   carried f-12 d2 carrying=web-1/eth0:500 announced=web-1/eth0:510           delete lans/prod
 //!   rename profiles/web-1 web-2   rename-vnic web-2/eth0 eth5   rename-vhba web-2/hba0 hba5
 //!   update-profile web-1 mount=data:hba0:1 service=web spare label=rack:a       (also on `profile` and `template`)
+//!   batch lan edge | profile p vnic:eth0=edge,macs | source=team listed=lans/edge,profiles/p prune
 //!   move web-1 stop s2    move web-1 release    move web-1 return    move web-1 finish    move web-1 replace s3
 //! ```
 //!
-//! Any line takes `at=` (milliseconds), `request=`, `intent=`, `actor=`, `etag=`, and `back`: adapters may take back what rests, as
-//! leaders have it. A home is `director>successor>…` or `none`, and
+//! Any line takes `at=` (milliseconds), `request=`, `intent=`, `actor=`, `etag=`, `planned=` (a revision), and `back`:
+//! adapters may take back what rests, as leaders have it. A batch has them after its last bar. A home is `director>successor>…` or `none`, and
 //! `@epoch` says which epoch the plan expects (otherwise: the present one). `#7` names an adapter by its number, `*` all of a
 //! profile; `complete web-1 .` is of the server that it is on.
 
@@ -31,8 +32,10 @@ mod restrictions;
 
 use std::fmt::Write;
 
-use twinrail_proto::domain::Revision;
-use twinrail_raft_store::state::{Applied, Change, Command, Effect, Outcome, RequestId, State, rules};
+use twinrail_proto::domain::{ResourceKind, Revision};
+use twinrail_raft_store::state::{
+    Applied, Batch, Change, Command, Effect, Operation, Outcome, RequestId, State, rules,
+};
 
 use line::Line;
 
@@ -80,17 +83,33 @@ impl Cluster {
     }
 
     pub fn command(&self, line: &str) -> Command {
+        let (parts, line) = line.strip_prefix("batch ").and_then(|rest| rest.rsplit_once('|')).unwrap_or(("", line));
         let mut words = Line::new(line);
+        let premise = words.number("planned").and_then(|revision| self.state.unchanged_since(Revision(revision)));
         let at = words.number("at").unwrap_or(0);
         let request_id = words.option("request").map(|id| RequestId(id.replace('_', " ")));
         let intent = words.number("intent").unwrap_or(0);
         let actor = words.option("actor").unwrap_or_else(|| "test".to_owned());
         let back = words.flag("back");
         let rules = if words.flag("old-rules") { rules::RELEASE_0_1 } else { rules::NEWEST };
-        let operation = operations::parse_operation(words.next(), &mut words, &self.state);
+        let operation = match parts {
+            "" => operations::parse_operation(words.next(), &mut words, &self.state),
+            _ => self.batch(parts, &mut words),
+        };
         let operation = if back { self.state.with_former(operation) } else { operation };
         words.finish();
-        Command { request_id, at, actor, intent, rules, operation }
+        Command { request_id, at, actor, intent, rules, operation, premise }
+    }
+
+    fn batch(&self, parts: &str, words: &mut Line<'_>) -> Operation {
+        let parts = parts.split('|').filter(|part| !part.trim().is_empty());
+        let listed = words.option("listed").unwrap_or_default();
+        Operation::ApplyBatch(Box::new(Batch {
+            changes: parts.map(|part| self.command(part).operation).collect(),
+            source: words.option("source").unwrap_or_default(),
+            listed: listed.split_terminator(',').map(operations::key).collect(),
+            prune: words.flag("prune").then(|| [ResourceKind::Lan, ResourceKind::Pool, ResourceKind::Profile].into()),
+        }))
     }
 
     /// Applies one line, and checks what must hold after every command.

@@ -315,7 +315,7 @@ fn server(words: &mut Line<'_>) -> Server {
         spare: words.flag("spare"),
         shared_spare: words.flag("shared"),
         evacuated: false,
-        maintenance: false,
+        maintenance: words.flag("maintenance"),
         max_adapters: words.number("max").unwrap_or(256) as u32,
         forgotten_machines: Vec::new(),
         key: None,
@@ -423,7 +423,7 @@ fn profile(words: &mut Line<'_>) -> ProfileSpec {
     spec
 }
 
-fn key(text: &str) -> ResourceKey {
+pub fn key(text: &str) -> ResourceKey {
     use ResourceKind::*;
     let (collection, resource) = text.split_once('/').expect("collection/name");
     let kinds = [Director, Server, Lan, San, Pool, QosPolicy, AccessList, Template, Profile, Failover];

@@ -25,12 +25,43 @@ pub fn line() -> BoxedStrategy<String> {
         12 => bindings(),
         12 => homes(),
         6 => applications(),
+        4 => parts().prop_map(|parts| batch(&parts)),
         3 => templates(),
         1 => names(),
         2 => networks(),
         2 => machines(),
     ];
-    (command, options()).prop_map(|(command, options)| format!("{command}{options}")).boxed()
+    // A batch has no etag of its own.
+    let with_options = |(command, options): (String, String)| format!("{command}{options}").replace("| etag=", "| at=");
+    (command, options()).prop_map(with_options).boxed()
+}
+
+/// The changes of a batch.
+pub fn parts() -> impl Strategy<Value = Vec<String>> {
+    let settings = select(vec![
+        "",
+        " service=web",
+        " service=db",
+        " service=web mount=data:hba0:1",
+        " service=web mount=data:hba0:2",
+        " service=web own-network",
+        " mount=data:hba0:1",
+        " after=p1",
+        " after=p2",
+    ]);
+    let part = prop_oneof![
+        2 => profiles().prop_map(|line| line.replace("delete-profile ", "delete profiles/")),
+        5 => adapters(),
+        5 => (profile(), settings).prop_map(|(profile, settings)| format!("update-profile {profile}{settings}")),
+        1 => (profile(), server()).prop_map(|(profile, server)| format!("bind {profile} {server}")),
+        2 => templates(),
+        2 => networks(),
+    ];
+    proptest::collection::vec(part, 1..4)
+}
+
+pub fn batch(parts: &[String]) -> String {
+    format!("batch {} |", parts.join(" | "))
 }
 
 /// Sometimes a later time, a request id that comes again, an etag that may be stale.

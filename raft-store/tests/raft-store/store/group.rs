@@ -164,7 +164,7 @@ fn create_server(name: &Name) -> Command {
     };
     let request_id = Some(RequestId(format!("create-{name}")));
     let operation = Operation::CreateServer(server);
-    Command { request_id, intent: 1, at: 1000, actor: "test".to_owned(), rules: 0, operation }
+    Command { request_id, intent: 1, at: 1000, actor: "test".to_owned(), rules: 0, operation, premise: None }
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -35,7 +35,7 @@ pub fn vote(term: u64) -> Vote {
 pub fn command(index: u64) -> Command {
     let cluster = format!("cluster-{index}-{}", "x".repeat(index as usize % 200));
     let operation = Operation::Found { cluster };
-    Command { request_id: None, intent: index, at: index, actor: "test".to_owned(), rules: 0, operation }
+    Command { request_id: None, intent: index, at: index, actor: "test".to_owned(), rules: 0, operation, premise: None }
 }
 
 pub fn entry(term: u64, index: u64) -> Entry {

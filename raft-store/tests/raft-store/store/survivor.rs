@@ -33,7 +33,15 @@ async fn found(path: &Path) {
     };
     let operations = [Operation::CreateDirector(director), Operation::Found { cluster: "blue".to_owned() }];
     let entry = |(index, operation)| {
-        let command = Command { request_id: None, intent: 0, at: 1, actor: "test".to_owned(), rules: 0, operation };
+        let command = Command {
+            request_id: None,
+            intent: 0,
+            at: 1,
+            actor: "test".to_owned(),
+            rules: 0,
+            operation,
+            premise: None,
+        };
         entry_with(3, index, command)
     };
     let mut store = Store::open_directory(path, identity(), Checks::None).unwrap();

@@ -110,7 +110,7 @@ impl Director {
         let intent = number << 8 | u64::from(client);
         let rules =
             if ctx.has(Bug::NewMachineAtOnce) { Vocabulary::RELEASE_0_4.rules() } else { Command::NEWEST_RULES };
-        let command = Command { request_id: Some(request), at, actor, intent, rules, operation };
+        let command = Command { request_id: Some(request), at, actor, intent, rules, operation, premise: None };
         if let Some(index) = self.propose(command, ctx) {
             let term = self.raft.term();
             self.calls.proposed.insert(index, Proposed { term, client, call: number });

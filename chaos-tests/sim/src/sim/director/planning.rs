@@ -59,6 +59,7 @@ impl Director {
             actor,
             intent: 0,
             rules: Command::NEWEST_RULES,
+            premise: None,
             operation,
         }
     }

@@ -31,6 +31,7 @@ pub fn durable(params: &Params, names: &Names) -> Durable {
             actor: "setup".to_owned(),
             intent: 0,
             rules: Command::NEWEST_RULES,
+            premise: None,
             operation,
         };
         state.apply(Revision(index), &command).unwrap_or_else(|rejection| panic!("{command:?}: {rejection}"));

@@ -1,7 +1,7 @@
 //! `[access_list.NAME]`.
 
-use serde::{Deserialize, Serialize};
-use twinrail_proto::domain::AccessRule;
+use serde::{Deserialize, Deserializer, Serialize};
+use twinrail_proto::domain::{AccessRule, AccessRules};
 use twinrail_proto::grpc::v1;
 
 use super::{each, is_default, read};
@@ -12,8 +12,12 @@ use crate::failure::Failure;
 pub struct AccessList {
     #[serde(skip_serializing_if = "is_default", deserialize_with = "super::description")]
     pub description: String,
-    #[serde(skip_serializing_if = "is_default")]
+    #[serde(skip_serializing_if = "is_default", deserialize_with = "rules")]
     pub rule: Vec<AccessRule>,
+}
+
+fn rules<'de, D: Deserializer<'de>>(from: D) -> Result<Vec<AccessRule>, D::Error> {
+    Ok(Vec::deserialize(from)?.into_iter().flat_map(|AccessRules(rules)| rules).collect())
 }
 
 impl AccessList {

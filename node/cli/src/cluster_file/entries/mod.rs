@@ -33,6 +33,9 @@ use crate::text::short;
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct ClusterFile {
+    /// Identifies the file for pruning, instead of its path.
+    #[serde(skip_serializing)]
+    pub name: Option<Name>,
     pub lan: BTreeMap<Name, Lan>,
     pub san: BTreeMap<Name, San>,
     pub pool: BTreeMap<Name, Pool>,

@@ -128,7 +128,7 @@ settings_table!(entry!(
         pub description: String,
         #[serde(skip_serializing_if = "is_default")]
         pub template: Option<Name>,
-        /// The server for a profile that is not deployed. It is not exported.
+        /// The server for a profile that has never been deployed. It is not exported.
         #[serde(skip_serializing_if = "is_default")]
         pub deploy_to: Option<Name>,
         #[serde(skip_serializing_if = "is_default")]

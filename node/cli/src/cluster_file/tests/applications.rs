@@ -39,7 +39,7 @@ fn a_change_is_made_once_and_a_mount_follows_its_vhba() {
         vnic.eth0 = { address = [], device_name = "eth0" }"#,
     );
     let steps = planned(&file, &fake);
-    let told = steps.iter().map(|it| format!("{:?} {}{}", it.change, it.resource, fields(&it.differences)));
+    let told = steps.iter().map(lines);
     insta::assert_snapshot!(told.collect::<Vec<_>>().join("\n"));
     fake.run(&steps);
     assert_eq!(changes(&planned(&file, &fake)), []);
@@ -53,7 +53,7 @@ fn errors_name_the_key_and_the_cause() {
         pool.two.ip_range = ["10.2.0.1-10.2.0.9/24", "10.3.0.1-10.3.0.9/24"]
         template.new.vnic.eth0 = { mac_pool = "macs", lan = "prod", address = ["10.0.0.9/24"], ip_pool = ["ipz"] }
         [profile.app-1]
-        vnic.eth0 = { mac = "02:00:00:00:00:01", lan = "prod", address = ["10.0.0.9/24", "10.0.0.104/24"] }
+        vnic.eth0 = { mac = "02:00:00:00:00:01", lan = "prod", address = ["10.0.0.9/24", "10.0.0.100/24"] }
         mount.data = { vhba = "hba0", lun = 0 }
         [profile.db-1]
         vnic.eth0 = { address = ["10.0.0.9/24"], route = ["default@10.0.0.2"] }
@@ -84,27 +84,56 @@ fn a_stopped_profile_still_matches_its_file() {
 }
 
 #[test]
-fn a_dependency_is_created_or_changed_first() {
-    let mut fake = cluster(FILE);
-    for (text, expected) in [
-        (
-            "template.site.after = ['c']\nprofile.a.after = ['b']\nprofile.b.template = 'site'\nprofile.c = {}",
-            "site c b a",
-        ),
-        ("profile.a = {}\nprofile.b = {}\nprofile.c.after = ['a']", "a b c"),
-    ] {
-        let steps = planned(&read(text), &fake);
-        let names: Vec<&str> = steps.iter().filter_map(|step| step.resource.split(' ').nth(1)).collect();
-        assert_eq!(names.join(" "), expected);
-        fake.run(&steps);
+fn a_misspelt_dependency_gets_a_suggestion() {
+    let fake = cluster(FILE);
+    let problems = check(&read("profile.a.after = ['dv-1']"), &fake.present, &fake.present.describe().unwrap());
+    let expected = "profile a: after: there is no profile 'dv-1' in the file or in the cluster; did you mean 'db-1'?";
+    assert_eq!(problems, [expected]);
+}
+
+#[test]
+fn only_a_file_that_states_it_ends_a_maintenance() {
+    let file = |template: &str, profile: &str| {
+        format!("[template.t]\nmode = 'updating'\n{template}\n[profile.member]\ntemplate = 't'\n[profile.p]\n{profile}")
+    };
+    let mut fake = cluster(&file("maintenance = true", "maintenance = true"));
+    assert_eq!(changes(&planned(&read(&file("", "")), &fake)), []);
+    fake.run(&planned(&read(&file("maintenance = false", "maintenance = false")), &fake));
+    assert!(!exported(&fake, true).contains("maintenance"));
+}
+
+#[test]
+fn what_only_the_cluster_has_is_drift() {
+    let drift = |text: &str, fake: &Fake| -> Vec<String> {
+        planned(&read(text), fake).into_iter().flat_map(|step| step.drift).collect()
+    };
+    for file in [FILE, WHOLE] {
+        let mut fake = Fake::new(&["d1", "d2"]);
+        fake.run(&planned(&read(file), &fake));
+        for text in [file, &exported(&fake, true), &exported(&fake, false)] {
+            assert_eq!(drift(text, &fake), [""; 0], "{text}");
+        }
     }
-    let described = fake.present.describe().unwrap();
-    let file = read("profile.a.after = ['b', 'dv-1']\nprofile.b.after = ['c']\nprofile.c.after = ['b']");
-    assert_eq!(
-        check(&file, &fake.present, &described),
-        [
-            "profile a: after: there is no profile 'dv-1' in the file or in the cluster; did you mean 'db-1'?",
-            "profile b: after: these profiles would wait for each other: b after c after b"
-        ]
-    );
+    let mut fake = cluster(FILE);
+    let before = exported(&fake, true);
+    let more = "profile.db-1.vnic.eth7 = { mac_pool = 'macs', lan = 'prod', vlan = 99 }\n\
+                profile.db-1.mount.more = { vhba = 'hba0', lun = 7 }";
+    fake.run(&planned(&read(more), &fake));
+    for text in [FILE, &before] {
+        assert_eq!(drift(text, &fake), ["vnic.eth7: only in the cluster", "mount.more: only in the cluster"]);
+    }
+}
+
+#[test]
+fn only_a_profile_that_was_never_deployed_is_deployed() {
+    let mut fake = cluster(FILE);
+    let file = read("profile.db-1.deploy_to = 's1'");
+    let outcome = |fake: &Fake| {
+        let step = crate::cluster_file::placement::steps(&file, &fake.present).remove(0);
+        (step.calls.len(), step.drift.len())
+    };
+    assert_eq!(outcome(&fake), (1, 0));
+    let profile = fake.present.profiles.get_mut(&"db-1".parse().unwrap()).unwrap();
+    profile.vnics.values_mut().for_each(|vnic| vnic.home.get_or_insert_default().epoch = 2);
+    assert_eq!(outcome(&fake), (0, 1));
 }

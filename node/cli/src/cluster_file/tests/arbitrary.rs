@@ -224,6 +224,7 @@ pub fn file() -> impl Strategy<Value = ClusterFile> {
     let others = (btree_map(name(), qos, 0..3), btree_map(name(), template, 0..3), btree_map(name(), profile, 0..3));
     let lists = btree_map(name(), access_list(), 0..3);
     (networks, others, lists).prop_map(|((lan, san, pool), (qos, template, profile), access_list)| ClusterFile {
+        name: None,
         access_list,
         lan,
         san,

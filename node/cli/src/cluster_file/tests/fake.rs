@@ -15,6 +15,8 @@ use crate::text::short;
 
 pub struct Fake {
     pub present: Present,
+    /// The calls of the current run as text, so that no pool allocates an address that one of them names.
+    requested: String,
 }
 
 fn name(text: &str) -> Name {
@@ -32,11 +34,15 @@ fn updated<T>(table: &mut BTreeMap<Name, T>, id: &str, value: T) {
 impl Fake {
     pub fn new(directors: &[&str]) -> Self {
         let director = |id: &&str| (name(id), v1::Director { name: format!("directors/{id}"), ..Default::default() });
-        Self { present: Present { directors: directors.iter().map(director).collect(), ..Default::default() } }
+        let present = Present { directors: directors.iter().map(director).collect(), ..Default::default() };
+        Self { present, requested: String::new() }
     }
 
     pub fn run(&mut self, steps: &[Step]) {
-        steps.iter().flat_map(|step| &step.calls).for_each(|call| self.call(call.clone()));
+        let calls: Vec<&Call> = steps.iter().flat_map(|step| &step.calls).collect();
+        let of_profiles = calls.iter().filter(|call| !matches!(call, Call::CreatePool(..) | Call::UpdatePool(_)));
+        self.requested = format!("{:?}", Vec::from_iter(of_profiles));
+        calls.into_iter().for_each(|call| self.call(call.clone()));
     }
 
     fn call(&mut self, call: Call) {
@@ -86,7 +92,7 @@ impl Fake {
                 let it = self.with_wwns(it, None);
                 created_in(&mut self.profile(&parent).vhbas, id, it);
             }
-            Call::UpdateServer(_) | Call::Deploy { .. } | Call::Delete { .. } => {
+            Call::UpdateServer(_) | Call::Deploy { .. } => {
                 unreachable!("only lab tests send these")
             }
             Call::UpdateVhba(it) => {
@@ -182,7 +188,8 @@ impl Fake {
             all.retain(|it| !(range(pool).contains(*it) && old.contains(it)));
         }
         for range in vnic.ip_pools.iter().map(range) {
-            let free = (1..255).map(|it| format!("10.0.0.{it}/24").parse().unwrap()).filter(|it| !used.contains(it));
+            let free = (1..255).map(|it| format!("10.0.0.{it}/24")).filter(|it| !self.requested.contains(it));
+            let free = free.map(|it| it.parse().unwrap()).filter(|it| !used.contains(it));
             if !all.iter().any(|it| range.contains(*it)) {
                 all.extend(old.iter().copied().chain(free).find(|it| range.contains(*it)));
             }
@@ -228,7 +235,7 @@ impl Fake {
 
     fn draw(&self, pool: &str) -> String {
         let taken = self.taken();
-        let free = |it: &String| !taken.contains(it);
+        let free = |it: &String| !taken.contains(it) && !self.requested.contains(it);
         match self.present.pools[&name(pool)].ranges.as_ref().expect("ranges") {
             v1::pool::Ranges::Mac(it) => {
                 let first = it.ranges[0].first.parse::<MacAddress>().unwrap().to_u64();

@@ -9,12 +9,12 @@ use std::collections::BTreeMap;
 use proptest::prelude::*;
 
 use super::ClusterFile;
-use super::apply::fields;
 use super::check::check;
 use super::entries::Secrets;
 use super::export::file_of;
 use super::format::{parse, write};
 use super::plan::plan;
+use super::report::lines;
 use super::step::{Change, Step};
 use fake::Fake;
 
@@ -162,7 +162,7 @@ fn a_change_names_its_fields_and_nothing_is_taken_away() {
     fake.run(&planned(&read(WHOLE), &fake));
     let file = read(include_str!("change.toml"));
     let steps = planned(&file, &fake);
-    let told = steps.iter().map(|it| format!("{:?} {}{}", it.change, it.resource, fields(&it.differences)));
+    let told = steps.iter().map(lines);
     insta::assert_snapshot!(told.collect::<Vec<_>>().join("\n"));
     let before = fake.present.profiles.len();
     fake.run(&steps);
@@ -182,36 +182,6 @@ fn a_lost_profile_comes_back_beside_its_template() {
     assert_eq!(exported(&fake, true), WHOLE);
 }
 
-/// The adapter's address is the lowest free one, so another profile in the file would otherwise be allocated it.
-#[test]
-fn a_lost_adapter_gets_its_identity_before_any_is_drawn() {
-    let lost = "[lan.prod]\n[pool.macs]\nmac_range = [\"02:54:57:00:00:00-02:54:57:00:00:0f\"]\n\
-                [profile.web-2]\nvnic.eth1 = { mac = \"02:54:57:00:00:00\", lan = \"prod\" }\n";
-    let mut fake = Fake::new(&["d1"]);
-    fake.run(&planned(&read(lost), &fake));
-    fake.present.profiles.get_mut(&"web-2".parse().unwrap()).unwrap().vnics.clear();
-    let file = read(&format!("{lost}[profile.app-1]\nvnic.eth0 = {{ mac_pool = \"macs\", lan = \"prod\" }}\n"));
-    let steps = planned(&file, &fake);
-    assert_eq!(changes(&steps), [(Change::Updated, "profile web-2"), (Change::Created, "profile app-1")]);
-    fake.run(&steps);
-    assert_eq!(changes(&planned(&file, &fake)), []);
-}
-
-/// The adapter must exist before it can be given an identity.
-#[test]
-fn a_template_gets_its_adapter_before_a_new_profile_gives_it_an_identity() {
-    let before = "[lan.prod]\n[pool.macs]\nmac_range = [\"02:54:57:00:00:00-02:54:57:00:00:0f\"]\n\
-                  [template.db]\nmode = \"updating\"\nvnic.eth0 = { mac_pool = \"macs\", lan = \"prod\" }\n";
-    let mut fake = Fake::new(&["d1"]);
-    fake.run(&planned(&read(before), &fake));
-    let file = read(&format!(
-        "{before}vnic.eth1 = {{ mac_pool = \"macs\", lan = \"prod\" }}\n\
-         [profile.db-1]\ntemplate = \"db\"\nvnic.eth1 = {{ mac = \"02:54:57:00:00:07\" }}\n"
-    ));
-    let steps = planned(&file, &fake);
-    assert_eq!(changes(&steps), [(Change::Updated, "template db"), (Change::Created, "profile db-1")]);
-}
-
 proptest! {
     #[test]
     fn every_file_is_read_as_it_was_written(file in arbitrary::file()) {
@@ -226,8 +196,8 @@ proptest! {
         let mut fake = Fake::new(&["d1"]);
         fake.run(&planned(&file, &fake));
         let text = exported(&fake, true);
-        let mut stated = super::on_failure::complete(&file, &ClusterFile::default());
-        super::on_failure::state_in_export(&mut stated);
+        let mut stated = super::omitted::complete(&file, &ClusterFile::default());
+        super::omitted::state_in_export(&mut stated);
         prop_assert_eq!(&text, &write(&stated));
         prop_assert!(changes(&planned(&read(&text), &fake)).is_empty());
         let mut rebuilt = Fake::new(&["d1"]);

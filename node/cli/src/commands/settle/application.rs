@@ -6,7 +6,7 @@ use twinrail_proto::grpc::v1;
 
 use super::{Goal, Progress};
 use crate::commands::application::{current_step, state_text};
-use crate::commands::profile_move::{is_automatic, is_handover, is_unfinished};
+use crate::commands::profile_move::{is_automatic, is_handover, is_preemption, is_unfinished};
 use crate::commands::settings::restart_limit;
 use crate::text::short;
 
@@ -41,6 +41,9 @@ pub fn automatic_move(profile: &v1::Profile) -> Option<Progress> {
     let record = profile.last_move.as_ref().filter(|record| is_automatic(record) && is_unfinished(record))?;
     let from = short(&record.from);
     let cause = match &record.failure {
+        Some(cause) if is_preemption(record) => {
+            return Some(Progress::Failed(format!("the cluster is undeploying it: {}", cause.text)));
+        }
         Some(cause) if is_handover(record) => cause.text.clone(),
         Some(failure) => format!("the application failed on server {from}: {}", failure.text),
         None => format!("server {from} is lost"),

@@ -30,6 +30,9 @@ use response::{JSON, Refusal};
 /// The limit of a gRPC request.
 const MAX_BODY: usize = 4 << 20;
 const BODY_WITHIN: Duration = Duration::from_secs(10);
+/// A caller without the permission gets less attention.
+const MAX_REFUSED_BODY: usize = 64 << 10;
+const REFUSED_BODY_WITHIN: Duration = Duration::from_secs(1);
 /// A gRPC message follows a compression flag and its length.
 const FRAME_HEADER: usize = 5;
 /// The header `grpc-timeout` has at most eight digits.
@@ -105,6 +108,17 @@ pub async fn transcode(mut request: Request, next: Next) -> Response {
     let mut response = call(&method, head, &body, next).await.unwrap_or_else(Refusal::into_response);
     response.extensions_mut().insert(BodyWasRead);
     response
+}
+
+/// The resource that a refused request names, whether it is gRPC or JSON.
+pub async fn named_resource(request: Request) -> Option<String> {
+    let (head, body) = request.into_parts();
+    let body = Limited::new(body, MAX_REFUSED_BODY).collect();
+    let body = tokio::time::timeout(REFUSED_BODY_WITHIN, body).await.ok()?.ok()?.to_bytes();
+    match head.extensions.get::<Method>() {
+        Some(method) => method.resource_in(&method.read_request(&body, head.uri.query().unwrap_or_default()).ok()?),
+        None => Method::at(head.uri.path())?.resource_in(body.get(FRAME_HEADER..)?),
+    }
 }
 
 fn media_type(headers: &HeaderMap) -> String {

@@ -11,7 +11,8 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use tokio::time::{Instant, sleep};
-use twinrail_proto::domain::{AdminState, MoveProblem, Moves, Revision, Roll, RollMachine};
+use twinrail_control::fleet;
+use twinrail_proto::domain::{AdminState, MoveProblem, Moves, Revision, Roll, RollMachine, RollStep};
 use twinrail_proto::grpc::internal::v1::RebootStep;
 use twinrail_proto::grpc::v1;
 use twinrail_raft_store::state::{Operation, TaskChange};
@@ -129,9 +130,23 @@ impl<'a> Driver<'a> {
 
     /// A move is never forced, because that could lose data.
     async fn begin_moves(&self, moves: &Moves) -> Result<(), GuardError> {
-        let begin =
-            |(profile, to)| self.apply(Operation::ReleaseProfile { profile, to: Some(to), if_match: None }, false);
-        join_all(moves.clone().into_iter().map(begin)).await.into_iter().collect()
+        let plan = {
+            let state = self.cluster.local_state();
+            let agents = self.cluster.core().reports.running_agents(&state);
+            let planned = moves.iter().filter_map(|(profile, to)| Some((&state.profiles().get(profile)?.value, to)));
+            if matches!(self.roll.step, RollStep::Evacuate { .. })
+                && let Some(misfit) = fleet(&state, &agents).recheck(planned)
+            {
+                return Err(CallError::InvalidTarget(misfit.text).into());
+            }
+            let release = |(profile, to)| Operation::ReleaseProfile { profile, to: Some(to), if_match: None };
+            state.with_premises(moves.clone().into_iter().map(release).collect())
+        };
+        let deadline = Instant::now() + CALL_TIMEOUT;
+        let begin = |(operation, premise)| {
+            call_checked(self.cluster, LeaderRequest { premise, ..self.request(operation) }, false, deadline)
+        };
+        join_all(plan.into_iter().map(begin)).await.into_iter().try_for_each(|answer| answer.map(drop))
     }
 
     async fn restart(&self, machine: &RollMachine, instance: String) -> Result<(), GuardError> {
@@ -172,6 +187,7 @@ impl<'a> Driver<'a> {
             validate_only: false,
             asked: None,
             permit: None,
+            premise: None,
         }
     }
 }

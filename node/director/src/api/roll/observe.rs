@@ -135,7 +135,7 @@ pub fn harm_of_loss(cluster: &Cluster, state: &State, machine: &RollMachine) -> 
     }
     let runs_elsewhere = |server: &Name| Some(server) != machine.server() && agents.contains_key(server);
     forecast.profiles.iter().find_map(|entry| {
-        let is_harmed = entry.fate == what_if::Fate::Stops && entry.failovers > 0;
+        let is_harmed = entry.fate == what_if::Fate::Stops && entry.failovers > 0 && !entry.involves_preemption();
         let cause = entry.problem.as_ref().filter(|_| is_harmed)?;
         let text = format!("profile {} would stop without {machine}: {}", entry.profile.name, cause.text);
         runs_elsewhere(&entry.profile.binding.as_ref()?.server).then_some(text)
@@ -147,6 +147,7 @@ fn unfinished(state: &State, moves: &Moves, since: Revision) -> Vec<(Name, Move)
     let judge = |(profile, to): (&Name, &Name)| {
         let binding = state.profiles().get(profile)?.value.binding.as_ref()?;
         let later = state.tasks().range(Revision(since.0 + 1)..).map(|(_, task)| task);
+        let later = later.filter(|task| !task.goal.is_for_service());
         let progress = match later.rev().find(|task| task.goal.profile() == Some(profile)) {
             None => (binding.server != *to).then_some(Move::NotBegun)?,
             Some(task) if task.end.is_none() => Move::UnderWay,

@@ -209,7 +209,7 @@ impl v1::cluster_service_server::ClusterService for Api {
             Head::split(request);
         let pager = checked(|problems| Pager::<Newest>::read("auditEntries", page_size, &page_token, problems))?;
         let state = self.read(&head, stale_ok).await?;
-        let entries: Vec<&AuditEntry> = state.audit().filter(|it| it.resource.starts_with(&resource_prefix)).collect();
+        let entries: Vec<&AuditEntry> = state.audit().filter(|it| it.concerns(&resource_prefix)).collect();
         let page = pager.cut(entries.into_iter().rev(), |entry| Newest::new(entry.revision), write_entry);
         let Page { items, next_page_token, total_size } = page;
         let revision = state.revision().0;
@@ -263,7 +263,15 @@ mod tests {
     use super::*;
 
     fn apply(state: &mut State, operation: Operation) -> Vec<Effect> {
-        let command = Command { request_id: None, at: 1, actor: "test".to_owned(), intent: 0, rules: 0, operation };
+        let command = Command {
+            request_id: None,
+            at: 1,
+            actor: "test".to_owned(),
+            intent: 0,
+            rules: 0,
+            operation,
+            premise: None,
+        };
         state.apply(Revision(state.revision().0 + 1), &command).unwrap().effects
     }
 

@@ -3,6 +3,7 @@
 mod adapter;
 mod api_token;
 pub mod cluster;
+pub mod configuration;
 mod director;
 mod event;
 mod failover;

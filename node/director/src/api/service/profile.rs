@@ -1,20 +1,18 @@
 //! Profiles: created, listed and deleted as other resources; bound to servers by their own methods.
 
 use tonic::{Request, Response, Status};
-use twinrail_proto::domain::{LunNumber, Name, Profile, ResourceKind, Revision};
-use twinrail_proto::grpc::convert::{
-    Path, parse_etag, parse_name, parse_optional_reference, parse_reference, read_each, read_map,
-};
+use twinrail_proto::domain::{LunNumber, Name, Profile, ResourceKind};
+use twinrail_proto::grpc::convert::{Path, parse_optional_reference};
 use twinrail_proto::grpc::v1;
-use twinrail_raft_store::state::{MoveStep, Operation, ProfileSpec, ServiceAction, Versioned};
+use twinrail_raft_store::state::{MoveStep, Operation, ServiceAction, Versioned};
 
 use crate::api::call::{ChangeHead, Head, Reply};
-use crate::api::input::read_profile;
+use crate::api::input::{Creation, read_creation, read_target};
 use crate::api::page::{Page, Pager};
 use crate::api::resource::{Changed, addressed, checked, stamp};
 use crate::api::{Api, logs, status};
 use crate::cluster::calls::leader::digest;
-use crate::control::inspection::Checked;
+use crate::control::inspection::{Checked, warnings_of_new_deployment};
 use crate::raft::calls::Intent;
 
 #[tonic::async_trait]
@@ -52,42 +50,10 @@ impl v1::profile_service_server::ProfileService for Api {
     }
 
     async fn create_profile(&self, request: Request<v1::CreateProfileRequest>) -> Reply<v1::CreateProfileResponse> {
-        let (head, request) = Head::split(request);
-        let v1::CreateProfileRequest {
-            profile_id,
-            profile,
-            listed_only,
-            template_macs,
-            template_wwns,
-            template_addresses,
-            server,
-            request_id,
-            validate_only,
-        } = request;
-        let head = head.change(request_id, validate_only);
-        let profile = self.with_defaults(head.head(), profile).await?;
-        let omits_on_failure = profile.on_failure() == v1::OnFailure::Unspecified;
-        let (name, server, mut spec) = checked(|problems| {
-            let server = parse_optional_reference(ResourceKind::Server, &server, &Path::Root("server"), problems);
-            let name = parse_name(&profile_id, &Path::Root("profile_id"), problems);
-            let spec = read_profile(profile, &Path::Root("profile"), problems);
-            let (macs, wwns) = (Path::Root("template_macs"), Path::Root("template_wwns"));
-            let template_macs = read_map(template_macs, &macs, problems, |mac, at, it| it.check(at, mac.parse()));
-            let template_wwns = read_map(template_wwns, &wwns, problems, |wwns, at, problems| {
-                let wwpn = problems.check(&at.field("wwpn"), wwns.wwpn.parse());
-                wwpn.zip(problems.check(&at.field("wwnn"), wwns.wwnn.parse()))
-            });
-            let template_addresses =
-                read_map(template_addresses, &Path::Root("template_addresses"), problems, |list, at, problems| {
-                    read_each(&list.addresses, &at.field("addresses"), problems)
-                })?;
-            let (template_macs, template_wwns) = (template_macs?, template_wwns?);
-            Some((
-                name?,
-                server?,
-                ProfileSpec { listed_only, template_macs, template_wwns, template_addresses, ..spec? },
-            ))
-        })?;
+        let (head, mut request) = Head::split(request);
+        let head = head.change(request.request_id.clone(), request.validate_only);
+        request.profile = Some(self.with_defaults(head.head(), request.profile).await?);
+        let Creation { name, server, mut spec, omits_on_failure } = read_creation(request)?;
         if omits_on_failure {
             self.restart_by_default(head.head(), &mut spec).await?;
         }
@@ -222,17 +188,8 @@ impl v1::profile_service_server::ProfileService for Api {
     }
 }
 
-fn read_target(name: &str, server: &str, etag: &str) -> Result<(Name, Name, Option<Revision>), Status> {
-    checked(|problems| {
-        let profile = parse_reference(ResourceKind::Profile, name, &Path::Root("name"), problems);
-        let server = parse_reference(ResourceKind::Server, server, &Path::Root("server"), problems);
-        let if_match = parse_etag(etag, &Path::Root("etag"), problems);
-        Some((profile?, server?, if_match?))
-    })
-}
-
 impl Api {
-    /// Concurrent calls take turns, so that each sees the memory that the others have used.
+    /// The calls at one director take turns, so that only those at different directors can outdate each other's choice.
     async fn deploy_on_shared_spare(
         &self,
         head: ChangeHead,
@@ -241,11 +198,21 @@ impl Api {
     ) -> Result<Changed<v1::Profile>, Status> {
         let (profile, if_match) = addressed(ResourceKind::Profile, name, etag)?;
         let _turn = self.turns.wait_for("shared spares".to_owned(), &head).await;
-        let server = self.choose_server(&*self.read(head.head(), false).await?, &profile)?;
         // A retry may choose another server.
         let head = head.asking(digest(format!("deploy {profile} {etag}").as_bytes()));
-        let operation = Operation::BindProfile { profile: profile.clone(), server, homes: Vec::new(), if_match };
-        self.change_profile(&head, profile, operation).await
+        loop {
+            let (server, premise) = {
+                let state = self.read(head.head(), false).await?;
+                let server = self.choose_server(&state, &profile)?;
+                let premise = state.premise_on(&server, []);
+                (server, premise)
+            };
+            let operation = Operation::BindProfile { profile: profile.clone(), server, homes: Vec::new(), if_match };
+            match self.change_profile(&head.clone().assuming(premise), profile.clone(), operation).await {
+                Err(refusal) if head.may_plan_again(&refusal) => {}
+                answer => return answer,
+            }
+        }
     }
 
     async fn create_deployed(
@@ -260,13 +227,16 @@ impl Api {
         let preview = preview.transpose().map_err(status::of_call)?.unwrap_or_default();
         let (profile, created) = self.change_profile(head, name.clone(), create).await?;
         let (profile, deployed) = if created.validate_only {
-            (profile, head.outcome(Checked { applied: preview, ..Checked::default() }))
+            let warnings = warnings_of_new_deployment(&self.cluster, &preview, head.head().deadline()).await;
+            (profile, head.outcome(Checked { applied: preview, warnings, ..Checked::default() }))
         } else {
-            let head = head.part(&server, &name);
+            let head = head.last_part(&server, &name);
             let deploy = Operation::BindProfile { profile: name.clone(), server, homes: Vec::new(), if_match: None };
             self.change_profile(&head, name, deploy).await?
         };
-        let warnings = [created.warnings, deployed.warnings].concat();
+        let mut warnings = created.warnings;
+        warnings.retain(|warning| !deployed.warnings.contains(warning));
+        warnings.extend_from_slice(&deployed.warnings);
         Ok((profile, v1::Outcome { warnings, effects: [created.effects, deployed.effects].concat(), ..deployed }))
     }
 

@@ -153,6 +153,9 @@ fn kind(goal: &Goal) -> v1::TaskKind {
         Goal::Deploy { .. } => v1::TaskKind::Deployment,
         Goal::Undeploy { .. } => v1::TaskKind::Undeployment,
         Goal::Move { .. } => v1::TaskKind::Move,
+        Goal::Start { .. } => v1::TaskKind::Start,
+        Goal::Restart { .. } => v1::TaskKind::Restart,
+        Goal::Stop { .. } => v1::TaskKind::Stop,
         Goal::Evacuate { .. } => v1::TaskKind::Evacuation,
         Goal::Refill { .. } => v1::TaskKind::Refill,
         Goal::Drain { .. } => v1::TaskKind::Drain,
@@ -175,5 +178,6 @@ fn remaining(state: &State, id: Revision, goal: &Goal) -> Vec<String> {
             roll.remaining.iter().map(RollMachine::key).map(|(kind, name)| resource_name(kind, name)).collect()
         }
         Goal::StopCluster | Goal::StartCluster => Vec::new(),
+        Goal::Start { .. } | Goal::Restart { .. } | Goal::Stop { .. } => Vec::new(),
     }
 }

@@ -84,9 +84,7 @@ impl v1::token_service_server::TokenService for Api {
         // Only a cluster admin, who can issue certificates anyway, may use a session to get another.
         let is_privileged = named.is_some() || is_session;
         let head = if is_privileged { head.requiring(&[Role::ClusterAdmin]) } else { head };
-        if let Some(permit) = head.permit().filter(|it| self.cluster.permits(it).is_err()) {
-            self.cluster.note_refusal(format!("user {}", permit.user), "TokenService/CreateLoginToken").await;
-        }
+        self.audit_denial(&head, "TokenService/CreateLoginToken").await;
         let user = self.login_user(&head, named, validate_only).await?;
         let head = head.change(request_id, validate_only);
         let outcome = Some(match is_privileged {
@@ -129,7 +127,7 @@ impl Api {
             let operation = Operation::SetUserKey { user: user.clone(), key };
             self.change(&head.clone().change(String::new(), validate_only), Intent::Apply(operation)).await?;
         }
-        Ok(Permission { user, key, roles: Role::ALL.to_vec(), is_token: false, session_ca: None })
+        Ok(Permission::new(user, key, &Role::ALL))
     }
 
     fn token(

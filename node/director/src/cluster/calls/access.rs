@@ -1,10 +1,11 @@
 //! The director's access checks, as used by the API.
 
+use std::net::IpAddr;
 use std::time::Duration;
 
 use tokio::time::Instant;
-use twinrail_proto::domain::Name;
-use twinrail_raft_store::state::Operation;
+use twinrail_proto::domain::{Name, UnixMillis};
+use twinrail_raft_store::state::{Operation, Vocabulary};
 use twinrail_security::Principal;
 
 use super::cluster::Cluster;
@@ -14,6 +15,19 @@ use crate::raft::calls::CallError;
 
 /// A refused caller waits no longer for its entry in the audit trail.
 const NOTED_WITHIN: Duration = Duration::from_secs(1);
+/// A caller whose reads are refused gets one entry in the audit trail in this time.
+const READS_NOTED_EVERY: UnixMillis = 3_600_000;
+
+pub struct Refused<'a> {
+    /// `LanService/CreateLan`
+    pub method: &'a str,
+    pub resource: Option<String>,
+    pub address: Option<IpAddr>,
+}
+
+pub fn is_read(method: &str) -> bool {
+    ["/Get", "/List", "/Watch", "/WhatIf"].iter().any(|verb| method.contains(verb))
+}
 
 impl Cluster {
     pub fn security(&self) -> &Security {
@@ -45,14 +59,24 @@ impl Cluster {
         permit.check(&self.core().state.read()).map(|it| it.name.clone()).map_err(CallError::Denied)
     }
 
-    /// Counts it. The log and the audit trail get it too, unless they got the same a moment ago.
-    pub async fn note_refusal(&self, caller: String, method: &str) {
+    /// Counts it. The log and the audit trail get it too, unless they got the same a moment ago. All reads count as the
+    /// same, because a web page makes a dozen of them each time that it loads.
+    pub async fn note_refusal(&self, caller: String, refused: Refused<'_>) {
         self.security().count(Refusal::Denied);
-        if self.core().refused.due(&format!("{caller} {method}"), std::time::Instant::now()) {
-            tracing::warn!(caller, method, "denied an API call");
-            _ = self
-                .apply(Operation::NoteRefusal { method: method.to_owned() }, caller, Instant::now() + NOTED_WITHIN)
-                .await;
+        let Refused { method, mut resource, address } = refused;
+        let is_read = is_read(method);
+        let call = if is_read { "" } else { method };
+        let now = self.core().consensus.cluster_time();
+        let is_noted = is_read && self.local_state().has_refused_since(&caller, now.saturating_sub(READS_NOTED_EVERY));
+        if is_noted || !self.core().refused.due(&format!("{caller} {call}"), std::time::Instant::now()) {
+            return;
         }
+        let mut address = address.map(|address| address.to_string());
+        tracing::warn!(caller, method, resource, address, "denied an API call");
+        if self.local_state().level() < Vocabulary::RELEASE_0_6 {
+            (resource, address) = (None, None);
+        }
+        let operation = Operation::NoteRefusal { method: method.to_owned(), resource, address };
+        _ = self.apply(operation, caller, Instant::now() + NOTED_WITHIN).await;
     }
 }

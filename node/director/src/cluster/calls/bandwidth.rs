@@ -30,16 +30,17 @@ impl Core {
     /// The speeds that the leader must record, periodically or before it admits the `next` operation.
     pub fn speed_update(&self, next: Option<&Operation>) -> Option<Operation> {
         let state = self.consensus.leads().then(|| self.state.read())?;
-        let adds_guarantee = match next {
-            Some(Operation::CreateQosPolicy(policy)) => policy.min_mbps > 0,
-            Some(Operation::UpdateQosPolicy { policy, .. } | Operation::UpdateQosRates { policy, .. }) => {
-                policy.min_mbps > 0 && state.qos_policies().get(&policy.name).is_some_and(|it| it.value.enforced)
+        let adds_guarantee = |operation: &Operation| match operation {
+            Operation::CreateQosPolicy(policy) => Some(policy.min_mbps > 0),
+            Operation::UpdateQosPolicy { policy, .. } | Operation::UpdateQosRates { policy, .. } => {
+                Some(policy.min_mbps > 0 && state.qos_policies().get(&policy.name).is_some_and(|it| it.value.enforced))
             }
-            Some(Operation::EnforceQosPolicies) => true,
+            Operation::EnforceQosPolicies => Some(true),
             // The target may have attached since the last periodic update.
-            Some(Operation::BindProfile { .. } | Operation::ReleaseProfile { .. }) | None => false,
-            Some(_) => return None,
+            Operation::BindProfile { .. } | Operation::ReleaseProfile { .. } => Some(false),
+            _ => None,
         };
+        let adds_guarantee = next.map_or(Some(false), |next| next.parts().iter().filter_map(adds_guarantee).max())?;
         (adds_guarantee || state.has_guarantees()).then(|| state.speed_update(|it| self.reports.detected_speed(it)))?
     }
 

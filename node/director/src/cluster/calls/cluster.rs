@@ -78,7 +78,7 @@ impl Cluster {
     pub(crate) async fn apply(&self, operation: Operation, actor: String, deadline: Instant) -> Answer {
         let (intent, request_id) = (Intent::Apply(operation), new_request_id());
         self.call(
-            LeaderRequest { intent, request_id, actor, validate_only: false, asked: None, permit: None },
+            LeaderRequest { intent, request_id, actor, validate_only: false, asked: None, permit: None, premise: None },
             deadline,
         )
         .await

@@ -64,9 +64,10 @@ impl Core {
             intent: request.asked.unwrap_or_else(|| digest_of_intent(&request.intent.asked())),
             rules: self.consensus.rules(),
             operation,
+            premise: request.premise.clone(),
         };
         if request.validate_only {
-            return Ok(self.preview(&command));
+            return Ok(self.preview(command).await);
         }
         // Agents ask again for as long as they run: a refusal is not written down each time.
         if let Operation::AttachServer { .. } | Operation::JoinServer { .. } = command.operation

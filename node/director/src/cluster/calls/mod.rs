@@ -8,7 +8,7 @@
 //!   lease, convert                the calls for leases, and the wire form of the control core's types
 //! ```
 
-mod access;
+pub mod access;
 pub mod bandwidth;
 pub mod cluster;
 pub mod convert;

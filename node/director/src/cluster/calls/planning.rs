@@ -5,8 +5,7 @@ use twinrail_common::telemetry;
 use twinrail_control::{planned_change, readdress};
 use twinrail_failover::placement::{self, View};
 use twinrail_proto::domain::{
-    AdapterId, AdapterKind, FailoverCause, HomeMove, Name, Profile, QosPolicy, ResourceKey, ResourceKind, Revision,
-    Server,
+    AdapterId, AdapterKind, FailoverCause, HomeMove, Name, Profile, ResourceKey, ResourceKind, Revision, Server,
 };
 use twinrail_proto::grpc::convert::adapter_name;
 use twinrail_raft_store::state::{Operation, Rejection, State};
@@ -29,9 +28,6 @@ impl Core {
                 homes: self.control.world().homes_on(&self.state.read(), profile, server),
                 if_match: *if_match,
             }),
-            Intent::Apply(Operation::CreateQosPolicy(policy)) => {
-                Ok(Operation::CreateQosPolicy(QosPolicy { enforced: true, ..policy.clone() }))
-            }
             Intent::Apply(operation) => {
                 if let Operation::AttachServer { name, machine_id, rails, key: _ } = operation {
                     let path_table = self.links.paths().borrow().clone();
@@ -40,9 +36,10 @@ impl Core {
                         self.reports.claims.check((name, machine_id, *rails), &self.state.read(), &path_table, delay);
                     checked.map_err(CallError::Claim)?;
                 }
-                check_new_addresses(self, operation)?;
+                operation.parts().iter().try_for_each(|part| check_new_addresses(self, part))?;
                 self.consensus.check_level(operation)?;
-                Ok(self.state.read().with_former(operation.clone()))
+                let operation = operation.clone();
+                Ok(self.state.read().with_former(operation))
             }
             Intent::MoveHome { profile, kind, adapter, to, if_match } => {
                 self.plan_move(profile, *kind, adapter, to, *if_match)

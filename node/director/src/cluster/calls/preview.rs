@@ -27,7 +27,15 @@ impl Cluster {
 
 impl Core {
     /// The preview of a call: what its command would change, and what the leader would do next because of it.
-    pub fn preview(&self, command: &Command) -> Answer {
+    pub async fn preview(&self, command: Command) -> Answer {
+        if command.operation.batch().is_some() {
+            // A reader that holds the lock for long stops apply, and with that all other readers.
+            let speeds = self.speed_update(Some(&command.operation));
+            let state = State::clone(&self.state.read());
+            let preview = tokio::task::spawn_blocking(move || preview_on_copy(state, speeds, &command));
+            return preview.await.map_err(|error| CallError::Storage(error.to_string()))?;
+        }
+        let command = &command;
         let mut applied = self.effects_of(command)?;
         match &command.operation {
             Operation::SetAdminState { director, admin_state: AdminState::Drained, .. } => {
@@ -48,10 +56,8 @@ impl Core {
         let Some(operation) = self.speed_update(Some(&command.operation)) else {
             return self.state.read().preview(command).map_err(CallError::Rejected);
         };
-        // The real call would record the link speeds first.
-        let mut state = State::clone(&self.state.read());
-        let update = Command { request_id: None, operation, ..command.clone() };
-        state.apply(state.revision(), &update).and_then(|_| state.preview(command)).map_err(CallError::Rejected)
+        let state = State::clone(&self.state.read());
+        preview_on_copy(state, Some(operation), command)
     }
 
     /// The moves that drain a director. Adapters that no other director can serve are omitted.
@@ -65,4 +71,14 @@ impl Core {
         let Applied { effects, .. } = self.effects_of(&Command { request_id: None, operation, ..command.clone() })?;
         Ok(effects)
     }
+}
+
+/// The real call would record the link `speeds` first.
+fn preview_on_copy(mut state: State, speeds: Option<Operation>, command: &Command) -> Answer {
+    if let Some(operation) = speeds {
+        let Command { at, rules, .. } = *command;
+        let update = Command { request_id: None, at, actor: String::new(), intent: 0, rules, operation, premise: None };
+        state.apply(state.revision(), &update).map_err(CallError::Rejected)?;
+    }
+    state.preview(command).map_err(CallError::Rejected)
 }

@@ -183,7 +183,15 @@ mod tests {
                 },
             ),
         ] {
-            let command = Command { request_id: None, at: 1, actor: "root@a".into(), intent: 0, rules: 0, operation };
+            let command = Command {
+                request_id: None,
+                at: 1,
+                actor: "root@a".into(),
+                intent: 0,
+                rules: 0,
+                operation,
+                premise: None,
+            };
             state.apply(Revision(revision), &command).unwrap();
         }
         state

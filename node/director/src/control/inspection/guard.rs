@@ -4,12 +4,12 @@ use tokio::time::Instant;
 use twinrail_control::moves;
 use twinrail_proto::domain::{PendingRelease, Revision, TemplateMode};
 use twinrail_proto::grpc::v1::{Disruption, Reason};
-use twinrail_raft_store::state::{Applied, MoveStep, Operation};
+use twinrail_raft_store::state::{Applied, MoveStep, Operation, Rejection};
 
 use super::assess::{Mode, assess};
 use super::impact::Impact;
 use super::indirect::Indirect;
-use super::warnings::{Check, RoomCheck};
+use super::warnings::Check;
 use crate::cluster::calls::cluster::Cluster;
 use crate::cluster::calls::leader::digest_of_intent;
 use crate::raft::calls::{CallError, Intent, LeaderRequest};
@@ -39,9 +39,8 @@ pub(crate) async fn call_checked(
     deadline: Instant,
 ) -> Result<Checked, GuardError> {
     let check = Check::of(cluster.core(), &request);
-    let room = RoomCheck::of(cluster.core(), &request);
     let indirect = match &request.intent {
-        Intent::Apply(operation) => Indirect::of(&cluster.local_state(), operation),
+        Intent::Apply(operation) => Indirect::of(&cluster.local_state(), operation, request.validate_only),
         _ => Indirect::default(),
     };
     let preview = request.validate_only;
@@ -53,7 +52,6 @@ pub(crate) async fn call_checked(
             checked.warnings.retain(|warning| warning.reason != listed.reason || warning.resource != listed.resource);
         }
     }
-    checked.warnings.extend(room.into_iter().flat_map(|room| room.run(cluster.core(), &checked.applied)));
     if !checked.applied.replayed {
         checked.disruptions.extend(indirect.disruptions);
         checked.warnings.extend(indirect.warnings);
@@ -78,17 +76,27 @@ async fn call_guarded(
     {
         return Ok(Checked { applied: cluster.call(request, deadline).await?, ..Checked::default() });
     }
-    // Boxed, so that other calls have a small future.
-    Box::pin(call_disruptive(cluster, request, force, deadline)).await
+    // A caller with a premise makes its own plan again.
+    let may_repeat = request.premise.is_none();
+    loop {
+        // Boxed, so that other calls have a small future.
+        match Box::pin(call_disruptive(cluster, request.clone(), force, deadline)).await {
+            Err(GuardError::Call(CallError::Rejected(Rejection::PlanOutdated { .. })))
+                if may_repeat && Instant::now() < deadline => {}
+            answer => return answer,
+        }
+    }
 }
 
+/// The commit is refused if a resource that it changes is no longer the one that was checked.
 async fn call_disruptive(
     cluster: &Cluster,
-    request: LeaderRequest,
+    mut request: LeaderRequest,
     force: bool,
     deadline: Instant,
 ) -> Result<Checked, GuardError> {
     let preview = cluster.call(LeaderRequest { validate_only: true, ..request.clone() }, deadline).await?;
+    request.premise = request.premise.or_else(|| cluster.local_state().unchanged_since(preview.revision));
     let disruptions = match preview.replayed {
         true => Vec::new(),
         false => find_disruptions(cluster, &preview, !request.validate_only, force, deadline).await,
@@ -162,7 +170,7 @@ fn can_disrupt(operation: &Operation) -> bool {
         ReleaseProfile { .. } | ForgetMachine { .. } | UpdateServer { .. } | UpdateDirector { .. } => true,
         UpdateLan { .. } | UpdateSan { .. } | UpdateProfile { .. } => true,
         UpdateVnic { .. } | DeleteVnic { .. } | UpdateVhba { .. } | DeleteVhba { .. } => true,
-        CancelRelease { .. } => true,
+        CancelRelease { .. } | ApplyBatch(_) | SetVnicAddresses { .. } => true,
         // The interruption is what the operator asks for, and the disks stay.
         ControlService { .. } | AcceptVolume { .. } | AcceptLunVolume { .. } => false,
         AdvanceMove { step, .. } => match step {
@@ -171,7 +179,7 @@ fn can_disrupt(operation: &Operation) -> bool {
             MoveStep::Stop { .. } | MoveStep::Release { .. } | MoveStep::Switch(_) => false,
             MoveStep::Return { .. } | MoveStep::Revert { .. } | MoveStep::Finish { .. } => false,
             MoveStep::Replace { .. } | MoveStep::Stay { .. } | MoveStep::Relocate { .. } => false,
-            MoveStep::HandOver { .. } => false,
+            MoveStep::HandOver { .. } | MoveStep::MakeRoom { .. } => false,
         },
         // These only add something.
         CreateDirector(_) | CreateServer(_) | CreateUser(_) | CreateLan(_) | CreateSan(_) | CreatePool(_) => false,

@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use twinrail_proto::domain::{
-    AdapterId, AdapterKind, Application, BindingPhase, Director, IscsiLogin, Lan, LunNumber, Name, Profile, Resource,
-    San, SanFiles, SanKind, Server, Vhba, VlanMode, Vnic,
+    AdapterId, AdapterKind, BindingPhase, Director, IscsiLogin, Lan, LunNumber, Mount, Name, Profile, Resource, San,
+    SanFiles, SanKind, Server, Vhba, VlanMode, Vnic,
 };
 use twinrail_proto::grpc::internal::v1::Inspection;
 use twinrail_proto::grpc::internal::v1::inspection::Disks;
@@ -91,7 +91,12 @@ impl Impact {
     fn add(&mut self, state: &State, event: &Event) -> Option<()> {
         let name = &event.key.name;
         match event.resource.as_ref()? {
-            Resource::Profile(after) => self.profile(&state.profiles().get(name)?.value, after),
+            Resource::Profile(after) => {
+                if let Some(binding) = after.binding.as_ref().filter(|_| after.application.settings.own_network) {
+                    self.need_own_networks.insert(binding.target().unwrap_or(&binding.server).clone());
+                }
+                self.profile(&state.profiles().get(name)?.value, after);
+            }
             Resource::Server(after) => self.server(state, &state.servers().get(name)?.value, after),
             Resource::Lan(after) => self.lan(state, &state.lans().get(name)?.value, after),
             Resource::San(after) => self.san(state, &state.sans().get(name)?.value, after),
@@ -127,9 +132,6 @@ impl Impact {
     }
 
     fn profile(&mut self, before: &Profile, after: &Profile) {
-        if let Some(binding) = after.binding.as_ref().filter(|_| after.application.settings.own_network) {
-            self.need_own_networks.insert(binding.target().unwrap_or(&binding.server).clone());
-        }
         if let Some(BindingPhase::Releasing { to }) = after.binding.as_ref().map(|it| &it.phase) {
             return self.release(before, to.as_ref());
         }
@@ -142,7 +144,7 @@ impl Impact {
             }
             _ => {}
         }
-        let change = application_change(&before.application, &after.application);
+        let change = application_change(before, after);
         self.interrupted.extend((change.is_some() && before.binding.is_some()).then(|| before.name.clone()));
         let Some(server) = self.on(before) else { return };
         server.applications.extend(change.map(|text| (before.name.clone(), text)));
@@ -310,9 +312,13 @@ fn disks(vhba: &Vhba, kept: impl IntoIterator<Item = LunNumber>) -> Disks {
     Disks { adapter: vhba.id.0, kept_luns: kept.into_iter().map(|it| it.get().into()).collect() }
 }
 
-fn application_change(before: &Application, after: &Application) -> Option<String> {
-    let unmounts =
-        before.mounts.iter().any(|(name, old)| after.mounts.get(name).is_none_or(|new| !new.is_mounted_like(old)));
+fn application_change(old_profile: &Profile, new_profile: &Profile) -> Option<String> {
+    let (before, after) = (&old_profile.application, &new_profile.application);
+    let disks_of = |profile: &Profile, vhba: &Name| profile.vhbas.get(vhba).map(|vhba| (vhba.id, vhba.wwpn));
+    let stays = |old: &Mount, new: &Mount| {
+        new.is_mounted_like(old) && disks_of(old_profile, &old.vhba) == disks_of(new_profile, &old.vhba)
+    };
+    let unmounts = before.mounts.iter().any(|(name, old)| after.mounts.get(name).is_none_or(|new| !stays(old, new)));
     let remounts = unmounts || after.mounts.len() != before.mounts.len();
     match &before.service {
         Some(service) if after.service != before.service => Some(format!("service {service} is stopped")),

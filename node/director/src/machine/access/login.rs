@@ -47,13 +47,7 @@ mod tests {
     #[test]
     fn only_the_newest_token_of_a_user_works_once_and_in_time() {
         let logins = Logins::default();
-        let user = Permission {
-            user: Name::new("anna").unwrap(),
-            key: KeyId([1; 16]),
-            roles: Vec::new(),
-            is_token: false,
-            session_ca: None,
-        };
+        let user = Permission::new(Name::new("anna").unwrap(), KeyId([1; 16]), &[]);
         let [(older, _), (newer, ends)] = [0, 0].map(|now| logins.create(user.clone(), None, now));
         let attempts = [(&older, 0), (&newer, ends + 1), (&newer, ends), (&newer, ends)];
         assert_eq!(attempts.map(|(text, now)| logins.redeem(text, now).is_some()), [false, false, true, false]);

@@ -16,6 +16,9 @@ pub struct Permission {
     pub is_token: bool,
     /// One of them is enough.
     pub roles: Vec<Role>,
+    /// A call with several changes also needs one role of each entry.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub further_roles: Vec<Vec<Role>>,
     /// The CA that signed the caller's session token. Only the director that received the call checks it.
     #[serde(skip)]
     pub session_ca: Option<Fingerprint>,
@@ -38,6 +41,11 @@ fn words(roles: &[Role]) -> String {
 }
 
 impl Permission {
+    /// For a user with this certificate key.
+    pub fn new(user: Name, key: KeyId, roles: &[Role]) -> Self {
+        Self { user, key, is_token: false, roles: roles.to_vec(), further_roles: Vec::new(), session_ca: None }
+    }
+
     pub fn check<'a>(&self, state: &'a State) -> Result<&'a User, Denial> {
         let user = if self.is_token {
             let valid = state.api_token(self.key).filter(|(_, (_, token))| now() < token.expires / 1_000);
@@ -45,9 +53,10 @@ impl Permission {
         } else {
             state.user_with(self.key, &self.user).ok_or_else(|| Denial::Revoked(self.user.clone()))?
         };
-        match self.roles.iter().any(|it| user.roles.contains(it)) {
-            true => Ok(user),
-            false => Err(Denial::Role { user: user.name.clone(), needs: self.roles.clone() }),
+        let mut needs = std::iter::once(&self.roles).chain(&self.further_roles);
+        match needs.find(|roles| !roles.iter().any(|role| user.roles.contains(role))) {
+            None => Ok(user),
+            Some(roles) => Err(Denial::Role { user: user.name.clone(), needs: roles.clone() }),
         }
     }
 }

@@ -162,7 +162,7 @@ fn cause_label(cause: &FailoverCause) -> &'static str {
         FailoverCause::Drain(_) => "drain",
         FailoverCause::Rebalance => "rebalance",
         FailoverCause::Homeless => "homeless",
-        FailoverCause::ProfileMove { record, .. } if record.server_lost => "server_lost",
+        FailoverCause::ProfileMove { record, .. } if record.server_lost || record.is_preemption() => "server_lost",
         FailoverCause::ProfileMove { record, .. } if record.is_handover() => "shutdown",
         FailoverCause::ProfileMove { record, .. } if record.failure.is_some() => "application_failed",
         FailoverCause::ProfileMove { .. } | FailoverCause::Operator => "operator",

@@ -58,12 +58,14 @@ async fn hand_over(cluster: &Cluster, servers: &BTreeSet<Name>) {
             leaving: Machines { servers: core.reports.agents.shutting_down(), directors },
             now: core.consensus.cluster_time(),
         };
-        handovers(&state, scene, servers)
+        state.with_premises(handovers(&state, scene, servers))
     };
-    for operation in operations {
+    for (operation, premise) in operations {
         if let Operation::AdvanceMove { profile, .. } = &operation {
             tracing::info!(%profile, "a server is shutting down; moving its profile to a spare");
         }
-        core.consensus.propose_when_all_can_read(operation).await;
+        if core.consensus.check_level(&operation).is_ok() {
+            _ = core.consensus.propose_planned(operation, premise).await;
+        }
     }
 }

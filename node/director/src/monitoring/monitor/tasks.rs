@@ -69,7 +69,12 @@ pub(crate) async fn task_progress(
     let leader = cluster.core().consensus.leader();
     let state = cluster.local_state();
     let progress = |id, goal: &Goal| match goal {
-        Goal::Deploy { profile, .. } | Goal::Undeploy { profile } | Goal::Move { profile, .. } => {
+        Goal::Deploy { profile, .. }
+        | Goal::Undeploy { profile }
+        | Goal::Move { profile, .. }
+        | Goal::Start { profile }
+        | Goal::Restart { profile }
+        | Goal::Stop { profile } => {
             let found = state.profiles().get(profile)?;
             Some(explained(cluster, profile, of_profile(goal, &found.value, report_of(&reports, found), waited(id))))
         }

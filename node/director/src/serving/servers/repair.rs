@@ -32,10 +32,10 @@ pub(super) fn observations(reports: &[ApplicationReport], server: &Name) -> Obse
 pub(crate) async fn recover(core: &Core, due: &Recoveries) {
     let operation = {
         let state = core.state.read();
-        due.next_operation(&state, &core.reports.running_agents(&state))
+        state.with_premises(Vec::from_iter(due.next_operation(&state, &core.reports.running_agents(&state)))).pop()
     };
-    let Some(operation) = operation else { return };
-    match (core.consensus.propose(core.consensus.own_command(operation.clone())).await, operation) {
+    let Some((operation, premise)) = operation else { return };
+    match (core.consensus.propose_planned(operation.clone(), premise).await, operation) {
         (Ok(Ok(_)), Operation::AdvanceMove { profile, step: MoveStep::Relocate { spare, failure, .. }, .. }) => {
             tracing::warn!(%profile, %spare, failure = failure.text, "application failed; moving it to a spare");
         }

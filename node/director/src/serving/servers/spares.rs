@@ -29,17 +29,17 @@ pub(crate) async fn count_traffic(core: SharedCore) {
     core.control.send(Event::Traffic(counters)).await;
 }
 
-/// A step is rejected if its profile has changed since the plan. The next turn plans again.
+/// A step is rejected if its profile or its spare has changed since the plan. The next turn plans again.
 pub(crate) async fn replace(core: &Core, lost: &LostServers) {
     let operations = {
         let state = core.state.read();
-        lost.operations(&state, &core.reports.running_agents(&state))
+        state.with_premises(lost.operations(&state, &core.reports.running_agents(&state)))
     };
-    for operation in operations {
+    for (operation, premise) in operations {
         let Operation::AdvanceMove { profile, step, .. } = operation.clone() else { continue };
         let server =
             core.state.read().profiles().get(&profile).and_then(|it| it.value.binding.clone()).map(|it| it.server);
-        match core.consensus.propose(core.consensus.own_command(operation)).await {
+        match core.consensus.propose_planned(operation, premise).await {
             Ok(Ok(_)) => log(&profile, server.as_ref().map_or("", Name::as_str), &step),
             Ok(Err(error)) => tracing::info!(%profile, %error, "a decision about a lost server was rejected"),
             Err(_) => return,
@@ -55,6 +55,9 @@ fn log(profile: &Name, server: &str, step: &MoveStep) {
         MoveStep::Stay { problem, silent_ms } => {
             let (reason, problem) = (&problem.reason, &problem.text);
             tracing::warn!(%profile, server, reason, problem, silent_ms, "server lost; its profile cannot move");
+        }
+        MoveStep::MakeRoom { needed_by } => {
+            tracing::warn!(%profile, server, %needed_by, "undeploying a profile to make room for a takeover");
         }
         _ => {}
     }

@@ -36,6 +36,7 @@ pub fn describe(cause: &FailoverCause) -> String {
     let trigger = match (record.server_lost, &record.failure) {
         (true, _) => format!("server {from} lost: "),
         (false, Some(_)) if record.is_handover() => format!("server {from} shut down: "),
+        (false, Some(cause)) if record.is_preemption() => format!("{}: ", cause.text),
         (false, Some(_)) => "application failed: ".to_owned(),
         (false, None) => String::new(),
     };

@@ -7,15 +7,18 @@ mod rules;
 mod tests;
 
 use twinrail_proto::domain::{
-    AccessList, Adapter, AdapterKind, Application, ClusterGrace, Name, Profile, QosPolicy, QuorumGrace, ResourceKind,
-    Server,
+    AccessList, Adapter, AdapterKind, Application, ClusterGrace, Name, Pool, PoolRanges, Profile, QosPolicy,
+    QuorumGrace, ResourceKind, Server,
 };
 use twinrail_proto::grpc::convert::{adapter_name, resource_name};
 use twinrail_proto::grpc::v1::{Disruption, Reason};
-use twinrail_raft_store::state::{Operation, State, Vocabulary};
+use twinrail_raft_store::state::{Operation, State};
 
 use super::impact::deployed;
 use super::warnings::{bounded, warning};
+
+/// The adapters that one warning names.
+const MAX_NAMED: usize = 10;
 
 #[derive(Default)]
 pub struct Indirect {
@@ -24,16 +27,28 @@ pub struct Indirect {
 }
 
 impl Indirect {
-    /// `state` is that before the change.
-    pub fn of(state: &State, operation: &Operation) -> Self {
+    /// `state` is that before the change. Only a preview lists what the change allows in addition.
+    pub fn of(state: &State, operation: &Operation, is_preview: bool) -> Self {
+        let mut all = Self::default();
+        for part in operation.parts() {
+            all.add(state, part);
+            all.warnings.extend(is_preview.then(|| loosened(state, part)).flatten().unwrap_or_default());
+        }
+        Self { disruptions: bounded(all.disruptions), warnings: bounded(all.warnings) }
+    }
+
+    fn add(&mut self, state: &State, operation: &Operation) {
         use Operation::*;
         let disruptions = match operation {
             UpdateAccessList { list, .. } => filtered_vnics(state, list),
             UpdateQosPolicy { policy, .. } | UpdateQosRates { policy, .. } => slowed_adapters(state, policy),
             _ => None,
         };
-        let mut warnings = match operation {
-            CreateAccessList(list) | UpdateAccessList { list, .. } => denied_replies(list),
+        let warnings = match operation {
+            CreateAccessList(list) | UpdateAccessList { list, .. } => {
+                denied_replies(list, &users_of(state, &list.name))
+            }
+            UpdatePool { pool, .. } => kept_prefixes(state, pool).into_iter().collect(),
             UpdateLan { lan, .. } => {
                 let before = state.lans().get(&lan.name).map_or(0, |found| found.value.uplinks.len());
                 last_uplink(state, AdapterKind::Vnic, &lan.name, [before, lan.uplinks.len()])
@@ -49,8 +64,9 @@ impl Indirect {
             SetTiming { quorum_grace: Some(grace), .. } => graces_of_cluster(state, *grace),
             _ => lost_grace(state, operation).into_iter().collect(),
         };
-        warnings.extend(formatted_disks(state, operation).unwrap_or_default());
-        Self { disruptions: bounded(disruptions.unwrap_or_default()), warnings: bounded(warnings) }
+        self.disruptions.extend(disruptions.unwrap_or_default());
+        self.warnings.extend(warnings);
+        self.warnings.extend(attached_list(state, operation).unwrap_or_default());
     }
 }
 
@@ -82,16 +98,104 @@ fn filtered_vnics(state: &State, list: &AccessList) -> Option<Vec<Disruption>> {
         [first, ref others @ ..] => format!("loses the rule `{first}` and {} more", others.len()),
     };
     let text = format!("access list {} {change}; existing connections may stop", list.name);
-    Some(on_adapters(state, Reason::VnicChanged, &text, |profile, adapter| {
-        let Some(vnic) = profile.vnics.values().find(|vnic| vnic.id == adapter.id) else { return false };
-        let of_lan = state.lans().get(adapter.network).and_then(|lan| lan.value.limits.access_list.as_ref());
-        [vnic.settings.restrictions.access_list.as_ref(), of_lan].contains(&Some(&list.name))
-    }))
+    Some(on_adapters(state, Reason::VnicChanged, &text, |profile, adapter| uses(state, profile, adapter, &list.name)))
 }
 
-fn denied_replies(list: &AccessList) -> Vec<Disruption> {
+fn uses(state: &State, profile: &Profile, adapter: &Adapter<'_>, list: &Name) -> bool {
+    let Some(vnic) = profile.vnics.values().find(|vnic| vnic.id == adapter.id) else { return false };
+    let of_lan = state.lans().get(adapter.network).and_then(|lan| lan.value.limits.access_list.as_ref());
+    [vnic.settings.restrictions.access_list.as_ref(), of_lan].contains(&Some(list))
+}
+
+/// Deployed or not.
+fn users_of(state: &State, list: &Name) -> Vec<String> {
+    let profiles = state.profiles().values().map(|stored| &stored.value);
+    let vnics = profiles.flat_map(|profile| profile.adapters().map(move |adapter| (profile, adapter)));
+    let users = vnics.filter(|(profile, adapter)| uses(state, profile, adapter, list));
+    users.map(|(profile, adapter)| format!("{}/{}", profile.name, adapter.name)).collect()
+}
+
+/// The warnings about a list that a vNIC or a LAN begins to use.
+fn attached_list(state: &State, operation: &Operation) -> Option<Vec<Disruption>> {
+    let (user, before, after) = match operation {
+        Operation::CreateVnic { profile, name, spec, .. } | Operation::UpdateVnic { profile, name, spec, .. } => {
+            let before = state.profiles().get(profile).and_then(|stored| stored.value.vnics.get(name));
+            let before = before.and_then(|vnic| vnic.settings.restrictions.access_list.as_ref());
+            (format!("{profile}/{name}"), before, spec.settings.restrictions.access_list.as_ref()?)
+        }
+        Operation::UpdateLan { lan, .. } => {
+            let before = state.lans().get(&lan.name)?.value.limits.access_list.as_ref();
+            (format!("all vNICs of LAN {}", lan.name), before, lan.limits.access_list.as_ref()?)
+        }
+        _ => return None,
+    };
+    let list = state.access_lists().get(after).filter(|_| before != Some(after))?;
+    Some(denied_replies(&list.value, &[user]))
+}
+
+/// The deployed adapters that may send or receive more, although their own fields stay as they are.
+fn loosened(state: &State, operation: &Operation) -> Option<Vec<Disruption>> {
+    let on = |text: String, selects: &dyn Fn(&Profile, &Adapter<'_>) -> bool| {
+        on_adapters(state, Reason::LimitsLoosened, &text, selects)
+    };
+    match operation {
+        Operation::UpdateAccessList { list, .. } => {
+            let before = &state.access_lists().get(&list.name)?.value.rules;
+            let text = format!("access list {} allows more packets", list.name);
+            let is_looser = rules::may_drop_more(&list.rules, before) && !rules::may_drop_more(before, &list.rules);
+            is_looser.then(|| on(text, &|profile, adapter| uses(state, profile, adapter, &list.name)))
+        }
+        Operation::UpdateLan { lan, .. } => {
+            let before = state.lans().get(&lan.name)?.value.limits.restrictions();
+            let text = format!("LAN {} no longer restricts it", lan.name);
+            let is_on_it =
+                |_: &Profile, adapter: &Adapter<'_>| adapter.kind == AdapterKind::Vnic && *adapter.network == lan.name;
+            (!before.is_empty() && lan.limits.restrictions().is_empty()).then(|| on(text, &is_on_it))
+        }
+        Operation::UpdateQosPolicy { policy, .. } | Operation::UpdateQosRates { policy, .. } => {
+            let before = &state.qos_policies().get(&policy.name).filter(|stored| stored.value.enforced)?.value;
+            let text = match policy.max_mbps {
+                0 if before.max_mbps != 0 => "its limit is removed".to_owned(),
+                limit if before.max_mbps != 0 && limit > before.max_mbps => format!("its limit rises to {limit} Mb/s"),
+                _ if policy.min_mbps > before.min_mbps => format!("its guarantee rises to {} Mb/s", policy.min_mbps),
+                _ => return None,
+            };
+            Some(on(text, &|_, adapter| adapter.qos == Some(&policy.name)))
+        }
+        _ => None,
+    }
+}
+
+fn kept_prefixes(state: &State, Pool { name, ranges, .. }: &Pool) -> Option<Disruption> {
+    let PoolRanges::Ip(ranges) = ranges else { return None };
+    let is_in_pool = |ip| ranges.iter().any(|(first, last)| (first.ip()..=last.ip()).contains(&ip));
+    let subnet = ranges.first()?.0.subnet();
+    let mut keepers = Vec::new();
+    for profile in state.profiles().values().map(|stored| &stored.value) {
+        for vnic in profile.vnics.values().filter(|vnic| vnic.settings.ip_pools.contains(name)) {
+            let kept = vnic.addresses.iter().filter(|address| is_in_pool(address.ip()) && address.subnet() != subnet);
+            keepers.extend(kept.map(|address| format!("{}/{} ({address})", profile.name, vnic.name)));
+        }
+    }
+    let text = format!(
+        "only new addresses of pool {name} get the prefix /{}; change the others with `twinrail vnic update --address`: {}",
+        subnet.prefix_len(),
+        some_of(&keepers)?
+    );
+    Some(warning(resource_name(ResourceKind::Pool, name), Reason::PrefixKept, text))
+}
+
+/// `None` if there are none.
+fn some_of(names: &[String]) -> Option<String> {
+    let (named, others) = names.split_at(names.len().min(MAX_NAMED));
+    let rest = if others.is_empty() { String::new() } else { format!(" and {} more", others.len()) };
+    (!named.is_empty()).then(|| format!("{}{rest}", named.join(", ")))
+}
+
+fn denied_replies(list: &AccessList, users: &[String]) -> Vec<Disruption> {
+    let users = some_of(users).map(|names| format!(", which filters {names},")).unwrap_or_default();
     let warn = |text: String| {
-        let text = format!("access list {} allows no {text}", list.name);
+        let text = format!("access list {}{users} allows no {text}", list.name);
         warning(resource_name(ResourceKind::AccessList, &list.name), Reason::RepliesDenied, text)
     };
     if list.rules.iter().all(|rule| !rule.allows) {
@@ -101,40 +205,6 @@ fn denied_replies(list: &AccessList) -> Vec<Disruption> {
     let icmp = "ICMP errors, so connections stall on a path with a lower MTU: add `allow in icmp-errors`";
     let icmp = rules::drops_icmp_errors(&list.rules).then(|| icmp.to_owned());
     rules::unanswered(&list.rules).map(describe).chain(icmp).map(warn).collect()
-}
-
-/// The LUNs that the server will format if they are blank, or refuse if they are not their mount's volume.
-fn formatted_disks(state: &State, operation: &Operation) -> Option<Vec<Disruption>> {
-    let profile = match operation {
-        Operation::BindProfile { profile, .. } => state.profiles().get(profile)?.value.clone(),
-        Operation::UpdateProfile { name, application, .. } => {
-            let before = &state.profiles().get(name)?.value;
-            before.binding.as_ref().filter(|_| before.application.mounts != application.mounts)?;
-            Profile { application: application.clone(), ..before.clone() }
-        }
-        _ => return None,
-    };
-    let former_sources = state.profiles().get(&profile.name)?.value.mount_sources();
-    let warn = |(name, source)| {
-        let former = former_sources.iter().find(|(mount, former)| *mount == name && *former != source);
-        let (name, mount) = profile.application.mounts.iter().find(|(mount, _)| mount.as_str() == name)?;
-        let resource = resource_name(ResourceKind::Profile, &profile.name);
-        if state.level() >= Vocabulary::RELEASE_0_6
-            && former.is_some_and(|(_, former)| profile.volumes.iter().any(|volume| volume.source == *former))
-        {
-            let text = format!(
-                "{0}: mount {name} keeps its volume, so it fails if LUN {1} is another one, until you run \
-                 `twinrail profile accept-volume {0} {name}`",
-                profile.name, mount.lun
-            );
-            return Some(warning(resource, Reason::VolumeChanged, text));
-        }
-        let is_new = profile.volumes.iter().all(|volume| !volume.source.is_same_lun(source));
-        let kind = mount.format.filter(|_| is_new)?;
-        let text = format!("{}: mount {name} formats LUN {} with {kind} if it is blank", profile.name, mount.lun);
-        Some(warning(resource, Reason::NoFileSystem, text))
-    };
-    Some(profile.mount_sources().into_iter().filter_map(warn).collect())
 }
 
 fn slowed_adapters(state: &State, after: &QosPolicy) -> Option<Vec<Disruption>> {

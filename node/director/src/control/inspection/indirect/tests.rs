@@ -8,7 +8,7 @@ use fixture::{apply, cluster, name};
 
 /// Applies the operation, and returns what its plan lists.
 fn change(state: &mut State, operation: Operation) -> Vec<String> {
-    let Indirect { disruptions, warnings } = Indirect::of(state, &operation);
+    let Indirect { disruptions, warnings } = Indirect::of(state, &operation, true);
     apply(state, operation);
     disruptions.iter().chain(&warnings).map(|entry| format!("{:?} {}", entry.reason(), entry.resource)).collect()
 }
@@ -30,6 +30,12 @@ fn a_list_that_a_lan_requires_affects_all_its_vnics() {
         ["VnicChanged profiles/a/vnics/a", "VnicChanged profiles/b/vnics/b", "RepliesDenied accessLists/base"]
     );
     assert_eq!(state.audit().next_back().unwrap().changed_fields, ["rules[1]"]);
+    assert_eq!(
+        change(state, Operation::UpdateAccessList { list: list(&["allow in", "allow out"]), if_match: None }),
+        ["LimitsLoosened profiles/a/vnics/a", "LimitsLoosened profiles/b/vnics/b"]
+    );
+    let shut_out = Operation::UpdateAccessList { list: list(&["allow in tcp port 80"]), if_match: None };
+    assert!(Indirect::of(state, &shut_out, true).warnings[0].text.contains("which filters a/a, b/b,"));
 }
 
 #[test]
@@ -39,7 +45,7 @@ fn the_last_uplink_leaves_no_failover() {
     for expected in [0, 2] {
         lan.uplinks.pop_last();
         let operation = Operation::UpdateLan { lan: lan.clone(), if_match: None };
-        assert_eq!(Indirect::of(&state, &operation).warnings.len(), expected);
+        assert_eq!(Indirect::of(&state, &operation, true).warnings.len(), expected);
     }
 }
 

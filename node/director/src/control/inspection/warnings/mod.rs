@@ -5,25 +5,32 @@
 
 mod directors;
 mod diskless;
+mod disks;
 mod luns;
 mod networks;
 mod spares;
 mod targets;
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use tokio::time::{Instant, timeout_at};
-use twinrail_proto::domain::{AdminState, Director, Name, Profile, Resource};
-use twinrail_proto::grpc::v1::{Disruption, Reason};
-use twinrail_raft_store::state::{Applied, Operation, ServiceAction};
+use twinrail_proto::domain::{AdminState, Director, Name, Profile, Resource, ResourceKind, TemplateMode};
+use twinrail_proto::grpc::convert::resource_name;
+use twinrail_proto::grpc::v1::{Disruption, Reason, ServerState};
+use twinrail_raft_store::state::{Applied, Change, Event, Operation, ServiceAction, State};
 
 pub(crate) use self::directors::staying_adapters;
-pub(super) use self::spares::RoomCheck;
+use self::disks::Disks;
+use self::luns::Presented;
+use self::networks::Gateways;
+pub(crate) use self::spares::RoomCheck;
 use super::dependencies;
 use super::target::check_deployment;
 use crate::cluster::calls::cluster::Cluster;
 use crate::cluster::core::Core;
 use crate::raft::calls::{Intent, LeaderRequest};
+use crate::serving::servers::lun_rules::seen_luns;
 
 /// The longest that the checks delay the response to a committed change.
 const COMMIT_TIMEOUT: Duration = Duration::from_millis(250);
@@ -31,18 +38,16 @@ const COMMIT_TIMEOUT: Duration = Duration::from_millis(250);
 const PREVIEW_TIMEOUT: Duration = Duration::from_secs(2);
 /// One further warning gives the number of those that are omitted.
 const MAX_WARNINGS: usize = 100;
+const CHECKED_AT_ONCE: usize = 500;
 
 /// What to check for a change. It is chosen before the commit, while the previous state is known.
 pub(super) enum Check {
-    Ports,
-    Targets,
-    /// Addresses and LUNs, with the profile's previous version if the sessions of its vHBAs are of interest.
-    Settings(Option<Box<Profile>>),
+    /// The resources that the change returns, with the previous versions of the profiles that it is meant for.
+    Resources(BTreeMap<Name, Profile>),
     Drain(Name),
     Evacuation(Name),
-    Deployment,
     Removal(Disruption),
-    Stop(Name),
+    Service(Name, ServiceAction),
 }
 
 impl Check {
@@ -50,23 +55,25 @@ impl Check {
         use Operation::*;
         let Intent::Apply(operation) = &request.intent else { return None };
         Some(match operation {
-            CreateLan(_) | UpdateLan { .. } => Self::Ports,
-            CreateSan(_) | UpdateSan { .. } if request.validate_only => Self::Targets,
-            CreatePool(_) | UpdatePool { .. } | UpdateTemplate { .. } => Self::Settings(None),
-            CreateProfile { .. } | CreateVnic { .. } | UpdateVnic { .. } | CreateVhba { .. } => Self::Settings(None),
-            BindProfile { .. } => Self::Deployment,
-            UpdateProfile { name: profile, .. } | UpdateVhba { profile, .. } => {
-                Self::Settings(core.state.read().profiles().get(profile).map(|stored| Box::new(stored.value.clone())))
+            CreateLan(_) | UpdateLan { .. } | CreatePool(_) | UpdatePool { .. } | CreateSan(_) | UpdateSan { .. } => {
+                Self::Resources(BTreeMap::new())
             }
+            CreateProfile { .. }
+            | UpdateProfile { .. }
+            | BindProfile { .. }
+            | UpdateTemplate { .. }
+            | ApplyBatch(_)
+            | CreateVnic { .. }
+            | UpdateVnic { .. }
+            | CreateVhba { .. }
+            | UpdateVhba { .. } => Self::Resources(named_profiles(&core.state.read(), operation)),
             SetAdminState { director: name, admin_state: AdminState::Drained, .. }
             | UpdateDirector { director: Director { name, admin_state: AdminState::Drained, .. }, .. } => {
                 Self::Drain(name.clone())
             }
             SetEvacuated { server, evacuated: true } => Self::Evacuation(server.clone()),
             DeleteDirector { name, .. } => Self::Removal(directors::removal(core, name)),
-            ControlService { profile, action: ServiceAction::Stop | ServiceAction::Restart, .. } => {
-                Self::Stop(profile.clone())
-            }
+            ControlService { profile, action, .. } => Self::Service(profile.clone(), *action),
             _ => return None,
         })
     }
@@ -80,43 +87,129 @@ impl Check {
             // A follower may not have applied the client's previous change yet.
             _ = timeout_at(deadline, core.consensus.applied(applied.revision)).await;
         }
-        let resources: Vec<&Resource> = applied.events.iter().filter_map(|event| event.resource.as_ref()).collect();
-        let is_deployment = matches!(self, Self::Deployment);
-        let check = if is_deployment && preview { Self::Settings(None) } else { self };
-        let mut warnings = match &check {
+        bounded(match self {
             Self::Drain(director) => {
-                let mut warnings = directors::lost_quorum(core, director);
-                warnings.extend(directors::drain(core, director));
-                warnings.extend(directors::busy_server(core, director));
+                let mut warnings = directors::lost_quorum(core, &director);
+                warnings.extend(directors::drain(core, &director));
+                warnings.extend(directors::busy_server(core, &director));
                 warnings
             }
-            Self::Evacuation(server) => directors::undrained_director(core, server).into_iter().collect(),
-            Self::Removal(warning) => vec![warning.clone()],
-            Self::Stop(profile) => dependencies::of_stop(core, profile),
-            Self::Settings(_) => networks::check_addresses(core, &resources, deadline).await,
-            Self::Ports | Self::Targets | Self::Deployment => Vec::new(),
-        };
-        for resource in resources {
-            if let Resource::Profile(profile) = resource {
-                warnings.extend(diskless::check(core, profile));
-                if is_deployment {
+            Self::Evacuation(server) => directors::undrained_director(core, &server).into_iter().collect(),
+            Self::Removal(warning) => vec![warning],
+            Self::Service(profile, action) => {
+                let server = || Some(core.state.read().profiles().get(&profile)?.value.binding.clone()?.server);
+                let mut warnings = Vec::from_iter(server().and_then(|server| offline(core, &profile, &server)));
+                if action != ServiceAction::Start {
+                    warnings.extend(dependencies::of_stop(core, &profile));
+                }
+                warnings
+            }
+            Self::Resources(before) => check_resources(cluster, &applied.events, &before, preview, deadline).await,
+        })
+    }
+}
+
+/// For the preview of a profile that is created and deployed in one call. `applied` is that of the deployment.
+pub(crate) async fn warnings_of_new_deployment(
+    cluster: &Cluster,
+    applied: &Applied,
+    deadline: Instant,
+) -> Vec<Disruption> {
+    let as_new = |event: &Event| Event { change: Change::Created, ..event.clone() };
+    let applied = Applied { events: applied.events.iter().map(as_new).collect(), ..applied.clone() };
+    let room = RoomCheck::new(cluster.core(), true);
+    let mut warnings = Check::Resources(BTreeMap::new()).run(cluster, &applied, true, deadline).await;
+    warnings.extend(room.run(cluster.core(), &applied.events));
+    warnings
+}
+
+fn named_profiles(state: &State, operation: &Operation) -> BTreeMap<Name, Profile> {
+    use Operation::*;
+    let (mut names, mut templates) = (BTreeSet::new(), BTreeSet::new());
+    for part in operation.parts() {
+        match part {
+            UpdateProfile { name: profile, .. }
+            | BindProfile { profile, .. }
+            | SetVnicAddresses { profile, .. }
+            | CreateVnic { profile, .. }
+            | UpdateVnic { profile, .. }
+            | CreateVhba { profile, .. }
+            | UpdateVhba { profile, .. } => _ = names.insert(profile),
+            UpdateTemplate { template, .. } if template.mode == TemplateMode::Updating => {
+                _ = templates.insert(&template.name)
+            }
+            _ => {}
+        }
+    }
+    if !templates.is_empty() {
+        let is_member = |profile: &Profile| profile.template.as_ref().is_some_and(|name| templates.contains(name));
+        names.extend(state.profiles().iter().filter(|(_, stored)| is_member(&stored.value)).map(|(name, _)| name));
+    }
+    names.into_iter().filter_map(|name| Some((name.clone(), state.profiles().get(name)?.value.clone()))).collect()
+}
+
+async fn check_resources(
+    cluster: &Cluster,
+    events: &[Event],
+    before: &BTreeMap<Name, Profile>,
+    preview: bool,
+    deadline: Instant,
+) -> Vec<Disruption> {
+    let core = cluster.core();
+    let is_meant = |event: &&Event| {
+        event.key.kind != ResourceKind::Profile
+            || event.change == Change::Created
+            || before.contains_key(&event.key.name)
+    };
+    let resources: Vec<&Resource> =
+        events.iter().filter(is_meant).filter_map(|event| event.resource.as_ref()).collect();
+    let mut warnings = networks::check_addresses(core, &resources, deadline).await;
+    warnings.extend(check_profiles(core, &resources, before));
+    let mut presented = Presented::new(cluster, deadline);
+    for resource in resources {
+        match resource {
+            Resource::Lan(lan) => warnings.extend(networks::check_ports(cluster, lan, deadline).await),
+            Resource::San(san) if preview => warnings.extend(targets::check(core, san, deadline).await),
+            Resource::Profile(profile) => {
+                let before = before.get(&profile.name);
+                if let Some(binding) =
+                    profile.binding.as_ref().filter(|_| before.is_none_or(|old| old.binding.is_none()))
+                {
+                    warnings.extend(preview.then(|| offline(core, &profile.name, &binding.server)).flatten());
                     warnings.extend(check_deployment(cluster, profile, deadline).await);
                 }
-                if let Self::Settings(before) = &check {
-                    warnings.extend(networks::check_gateways(&core.state.read(), before.as_deref(), profile));
-                }
+                warnings.extend(presented.check(before, profile).await);
             }
-            warnings.extend(match (&check, resource) {
-                (Self::Ports, Resource::Lan(lan)) => networks::check_ports(cluster, lan, deadline).await,
-                (Self::Targets, Resource::San(san)) => targets::check(core, san, deadline).await,
-                (Self::Settings(before), Resource::Profile(profile)) => {
-                    luns::check(cluster, before.as_deref(), profile, deadline).await
-                }
-                _ => continue,
-            });
+            _ => {}
         }
-        bounded(warnings)
     }
+    warnings
+}
+
+/// The checks that ask no other machine.
+fn check_profiles(core: &Core, resources: &[&Resource], before: &BTreeMap<Name, Profile>) -> Vec<Disruption> {
+    let mut warnings = Vec::new();
+    // The lock is released in between, so that a large change does not hold up the next one.
+    for chunk in resources.chunks(CHECKED_AT_ONCE) {
+        let state = core.state.read();
+        let (gateways, disks) = (Gateways::new(&state), Disks::new(&state));
+        for resource in chunk {
+            let Resource::Profile(profile) = resource else { continue };
+            let before = before.get(&profile.name);
+            let seen = before.map(|before| seen_luns(core, before)).unwrap_or_default();
+            warnings.extend(diskless::check(core, profile));
+            warnings.extend(gateways.check(before, profile));
+            warnings.extend(disks.check(before, profile, &seen));
+        }
+    }
+    warnings
+}
+
+fn offline(core: &Core, profile: &Name, server: &Name) -> Option<Disruption> {
+    let found = core.state.read().servers().get(server)?.value.clone();
+    let text = format!("server {server} is offline, so nothing happens to profile {profile} until it is back");
+    let resource = resource_name(ResourceKind::Server, server);
+    (core.reports.server_state(&found) == ServerState::Offline).then(|| warning(resource, Reason::ServerOffline, text))
 }
 
 pub(super) fn warning(resource: String, reason: Reason, text: String) -> Disruption {

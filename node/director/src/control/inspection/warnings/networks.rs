@@ -1,11 +1,15 @@
 //! LAN ports that do not work, and IP addresses that collide with a rail or a gateway.
 
+use std::cell::OnceCell;
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+
 use futures::future::join_all;
 use tokio::task::spawn_blocking;
 use tokio::time::{Instant, timeout_at};
 use twinrail_datapath::{InterfaceAddress, interface_addresses};
 use twinrail_proto::domain::{
-    AdapterKind, HostAddress, Lan, Pool, PoolRanges, Profile, Rail, Resource, ResourceKind, Vnic,
+    AdapterKind, HostAddress, Lan, Name, Pool, PoolRanges, Profile, Rail, Resource, ResourceKind, VnicSettings,
 };
 use twinrail_proto::grpc::convert::{adapter_name, resource_name};
 use twinrail_proto::grpc::v1::{Disruption, Reason};
@@ -50,35 +54,54 @@ pub(super) async fn check_addresses(core: &Core, resources: &[&Resource], deadli
     warnings
 }
 
-/// A router's profile has the address of a gateway on purpose. In any other profile, it is a mistake.
-pub(super) fn check_gateways(state: &State, before: Option<&Profile>, profile: &Profile) -> Vec<Disruption> {
-    let mut warnings = Vec::new();
-    for vnic in profile.vnics.values() {
-        let previous = before.and_then(|before| before.vnics.get(&vnic.name));
-        for address in
-            vnic.addresses.iter().filter(|address| previous.is_none_or(|old| !old.addresses.contains(address)))
-        {
-            let ip = address.ip();
-            let routes_through = |other: &Vnic| {
-                let is_near = other.settings.lan == vnic.settings.lan && other.settings.vlan == vnic.settings.vlan;
-                is_near && other.settings.routes.iter().any(|route| route.gateway() == Some(ip))
-            };
-            if let Some((user, _)) =
-                state.profiles().iter().find(|(_, other)| other.value.vnics.values().any(routes_through))
-            {
-                let text = format!(
-                    "{ip} is the gateway of profile {user}; use another address, unless {} is that router",
-                    profile.name
-                );
-                warnings.push(warning(
-                    adapter_name(&profile.name, AdapterKind::Vnic, &vnic.name),
-                    Reason::AddressIsGateway,
-                    text,
-                ));
+/// The profiles that route through each gateway.
+pub(super) struct Gateways<'a> {
+    state: &'a State,
+    users: OnceCell<BTreeMap<IpAddr, Vec<(&'a Name, &'a VnicSettings)>>>,
+}
+
+impl<'a> Gateways<'a> {
+    pub fn new(state: &'a State) -> Self {
+        Self { state, users: OnceCell::new() }
+    }
+
+    /// A router's profile has the address of a gateway on purpose. In any other profile, it is a mistake.
+    pub fn check(&self, before: Option<&Profile>, profile: &Profile) -> Vec<Disruption> {
+        let mut warnings = Vec::new();
+        for vnic in profile.vnics.values() {
+            let previous = before.and_then(|before| before.vnics.get(&vnic.name));
+            let is_new = |address: &&HostAddress| previous.is_none_or(|old| !old.addresses.contains(address));
+            for ip in vnic.addresses.iter().filter(is_new).map(|address| address.ip()) {
+                let is_near = |other: &VnicSettings| other.lan == vnic.settings.lan && other.vlan == vnic.settings.vlan;
+                if let Some((user, _)) = self.users().get(&ip).into_iter().flatten().find(|(_, other)| is_near(other)) {
+                    let name = &profile.name;
+                    let text = format!(
+                        "{ip} is the gateway of profile {user}; use another address, unless {name} is that router"
+                    );
+                    warnings.push(warning(
+                        adapter_name(name, AdapterKind::Vnic, &vnic.name),
+                        Reason::AddressIsGateway,
+                        text,
+                    ));
+                }
             }
         }
+        warnings
     }
-    warnings
+
+    fn users(&self) -> &BTreeMap<IpAddr, Vec<(&'a Name, &'a VnicSettings)>> {
+        self.users.get_or_init(|| {
+            let mut users: BTreeMap<IpAddr, Vec<_>> = BTreeMap::new();
+            for (name, stored) in self.state.profiles() {
+                for settings in stored.value.vnics.values().map(|vnic| &vnic.settings) {
+                    for gateway in settings.routes.iter().filter_map(|route| route.gateway()) {
+                        users.entry(gateway).or_default().push((name, settings));
+                    }
+                }
+            }
+            users
+        })
+    }
 }
 
 /// A vNIC's address, or the first address of a pool's range.

@@ -7,7 +7,7 @@ use twinrail_failover::spares::{Coverage, Uncovered};
 use twinrail_proto::domain::{Profile, Resource, ResourceKind};
 use twinrail_proto::grpc::convert::resource_name;
 use twinrail_proto::grpc::v1::{Disruption, Reason};
-use twinrail_raft_store::state::{Applied, Operation};
+use twinrail_raft_store::state::{Event, Operation};
 
 use super::{bounded, warning};
 use crate::cluster::core::Core;
@@ -26,33 +26,41 @@ impl RoomCheck {
     pub fn of(core: &Core, request: &LeaderRequest) -> Option<Self> {
         use Operation::*;
         let Intent::Apply(operation) = &request.intent else { return None };
-        let changes_profiles = matches!(
-            operation,
-            BindProfile { .. }
-                | ReleaseProfile { .. }
-                | UpdateProfile { .. }
-                | UpdateTemplate { .. }
-                | UpdateLan { .. }
-        );
-        let changes_adapters = matches!(operation, CreateVnic { .. } | UpdateVnic { .. } | CreateVhba { .. });
-        let changes_machines = matches!(operation, UpdateServer { .. } | DeleteServer { .. } | UpdateDirector { .. });
-        if !changes_profiles && !changes_adapters && !changes_machines && !matches!(operation, SetEvacuated { .. }) {
-            return None;
-        }
-        let state = core.state.read();
-        let is_shared = state.servers().values().any(|stored| stored.value.shared_spare);
-        let is_affordable = request.validate_only || state.servers().len() <= MAX_SERVERS_FOR_COMMITS;
-        Some(Self { before: (is_shared && is_affordable).then(|| coverage(core, &state)).flatten() })
+        let changes_room = |part: &Operation| {
+            matches!(
+                part,
+                BindProfile { .. }
+                    | ReleaseProfile { .. }
+                    | UpdateProfile { .. }
+                    | UpdateTemplate { .. }
+                    | CreateVnic { .. }
+                    | UpdateVnic { .. }
+                    | SetVnicAddresses { .. }
+                    | CreateVhba { .. }
+                    | UpdateLan { .. }
+                    | UpdateServer { .. }
+                    | DeleteServer { .. }
+                    | UpdateDirector { .. }
+            )
+        };
+        operation.parts().iter().any(changes_room).then(|| Self::new(core, request.validate_only))
     }
 
-    pub fn run(self, core: &Core, applied: &Applied) -> Vec<Disruption> {
+    pub fn new(core: &Core, is_preview: bool) -> Self {
+        let state = core.state.read();
+        let is_shared = state.servers().values().any(|stored| stored.value.shared_spare);
+        let is_affordable = is_preview || state.servers().len() <= MAX_SERVERS_FOR_COMMITS;
+        Self { before: (is_shared && is_affordable).then(|| coverage(core, &state)).flatten() }
+    }
+
+    pub fn run(self, core: &Core, events: &[Event]) -> Vec<Disruption> {
         let has_size = |profile: &Profile| !profile.application.settings.memory.is_none();
         let is_sized = |resource: &Resource| matches!(resource, Resource::Profile(profile) if has_size(profile));
-        if self.before.is_none() && !applied.events.iter().flat_map(|event| &event.resource).any(is_sized) {
+        if self.before.is_none() && !events.iter().flat_map(|event| &event.resource).any(is_sized) {
             return Vec::new();
         }
         let state = core.state.read();
-        let (conditions, events) = (conditions(core, &state), Outline::settled(&applied.events));
+        let (conditions, events) = (conditions(core, &state), Outline::settled(events));
         let outline = Outline::of(&state).after(&events);
         let fleet = outline.fleet(&conditions.agents);
         let overcommitted = events.iter().filter_map(|event| {
@@ -61,6 +69,7 @@ impl RoomCheck {
             Some(warning(server, Reason::MemoryOvercommitted, fleet.overcommitment(profile)?.text))
         });
         let mut warnings: Vec<Disruption> = overcommitted.collect();
+        warnings.sort_by(|one, other| one.resource.cmp(&other.resource));
         warnings.dedup();
         if let Some(before) = &self.before {
             let after = conditions.coverage_of(&outline).into_iter().flat_map(|coverage| coverage.uncovered);

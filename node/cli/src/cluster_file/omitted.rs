@@ -1,5 +1,8 @@
-//! The meaning of a file that omits `on_failure`: a new entry restarts its service, and an existing one that does not
-//! restart stays so. A file from before this default therefore changes nothing.
+//! The settings that an entry does not reset by omitting them.
+//!
+//! * `on_failure`: a new entry restarts its service, and an existing one that does not restart stays so. A file from
+//!   before this default therefore changes nothing.
+//! * `maintenance` is kept, because the operator who began it may still be working.
 
 use twinrail_proto::domain::{OnFailure, TemplateMode};
 
@@ -12,12 +15,18 @@ pub fn complete(file: &ClusterFile, described: &ClusterFile) -> ClusterFile {
         if template.mode == TemplateMode::Initial && template.on_failure.is_none() {
             template.on_failure = Some(default(described.template.get(name).map(|before| before.on_failure)));
         }
+        template.maintenance =
+            template.maintenance.or(described.template.get(name).and_then(|before| before.maintenance));
         *template = template.clone().without_stated_defaults();
     }
     for (name, profile) in &mut file.profile {
         let before = described.profile.get(name);
         let template = before.unwrap_or(profile).template.as_ref();
-        let template = template.and_then(|name| file.template.get(name).or(described.template.get(name)));
+        let old_template = template.and_then(|name| described.template.get(name));
+        let template = template.and_then(|name| file.template.get(name)).or(old_template);
+        if !old_template.is_some_and(|old| old.mode == TemplateMode::Updating && old.maintenance.is_some()) {
+            profile.maintenance = profile.maintenance.or(before.and_then(|before| before.maintenance));
+        }
         let inherits = template.is_some_and(|template| match template.mode {
             TemplateMode::Initial => profile.vnic.is_none() && profile.vhba.is_none(),
             TemplateMode::Updating => template.on_failure.is_some(),
