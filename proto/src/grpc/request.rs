@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 use std::fmt;
 
-use prost_reflect::{DynamicMessage, FieldDescriptor, Kind, MessageDescriptor};
+use prost_reflect::{DynamicMessage, FieldDescriptor, Kind, MessageDescriptor, ReflectMessage};
 use prost_types::FieldMask;
 use serde::de::{Error as _, MapAccess, SeqAccess, Visitor};
 use serde::{Deserialize, Deserializer};
@@ -24,11 +24,31 @@ pub(super) fn read(descriptor: &MessageDescriptor, body: &[u8], query: &str) -> 
             .map_err(|problem| Error::custom(format!("the query parameter {name:?} {problem}")))?;
     }
     let mut message = DynamicMessage::deserialize(descriptor.clone(), &json)?;
-    if let Some(mask) = implied_mask(&json, descriptor) {
-        let field = descriptor.get_field_by_name(MASK).expect("it is an update");
-        message.get_field_mut(&field).as_message_mut().expect("a mask").transcode_from(&mask).map_err(Error::custom)?;
-    }
+    add_implied_masks(&json, &mut message)?;
     Ok(message)
+}
+
+/// An update may also be one of the changes in a request.
+fn add_implied_masks(json: &Map<String, Value>, message: &mut DynamicMessage) -> Result<(), Error> {
+    let descriptor = message.descriptor();
+    if let Some(mask) = implied_mask(json, &descriptor) {
+        let field =
+            message.get_field_by_name_mut(MASK).and_then(|field| field.as_message_mut()).expect("it is an update");
+        return field.transcode_from(&mask).map_err(Error::custom);
+    }
+    let add = |sent: &Value, read: &mut prost_reflect::Value| {
+        sent.as_object().zip(read.as_message_mut()).map_or(Ok(()), |(sent, read)| add_implied_masks(sent, read))
+    };
+    for (name, sent) in json.iter().filter(|(_, sent)| sent.is_object() || sent.is_array()) {
+        match (sent, message.get_field_by_name_mut(name)) {
+            (Value::Array(sent), Some(prost_reflect::Value::List(read))) => {
+                sent.iter().zip(read).try_for_each(|(sent, read)| add(sent, read))?;
+            }
+            (_, Some(read)) => add(sent, read)?,
+            (_, None) => {}
+        }
+    }
+    Ok(())
 }
 
 /// AIP-134: an update without a mask changes the fields that it sends. The resource is its first field.
@@ -225,6 +245,11 @@ mod tests {
             ("UpdateProfile", r#"{"profile": {"quorumGrace": null, "template": "t"}}"#, "quorumGrace,template"),
         ] {
             assert_eq!(request(name, body, "").unwrap()["updateMask"], mask, "{body}");
+            if let Some(noun) = name.strip_prefix("Update").filter(|noun| *noun != "Cluster") {
+                let batch =
+                    request("ApplyConfiguration", &format!(r#"{{"changes": [{{"update{noun}": {body}}}]}}"#), "");
+                assert_eq!(batch.unwrap()["changes"][0][format!("update{noun}")]["updateMask"], mask, "{body}");
+            }
         }
         let template = POOL.get_message_by_name("twinrail.v1.Template").unwrap();
         let sent = json!({"vnics": {"eth0": {"routes": []}}});
