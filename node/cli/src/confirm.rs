@@ -37,16 +37,16 @@ impl Session {
 }
 
 pub fn ask_to_continue(consequence: &str) -> Result<(), Failure> {
-    eprint!("{consequence}\nContinue? [y/N] ");
+    note!("{consequence}");
     let mut answer = String::new();
-    match io::stderr().flush().and_then(|()| io::stdin().lock().read_line(&mut answer)) {
+    match write!(io::stderr(), "Continue? [y/N] ").and_then(|()| io::stdin().lock().read_line(&mut answer)) {
         Ok(_) if ["y", "yes"].contains(&answer.trim().to_lowercase().as_str()) => Ok(()),
         _ => Err(Failure::Declined),
     }
 }
 
 fn print_warnings<'a>(warnings: impl Iterator<Item = &'a v1::Disruption>) {
-    lines(warnings, NAMED).iter().for_each(|line| eprintln!("warning: {line}"));
+    lines(warnings, NAMED).iter().for_each(|line| note!("warning: {line}"));
 }
 
 pub fn is_refused(plan: &v1::Outcome) -> bool {

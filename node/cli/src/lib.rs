@@ -21,6 +21,11 @@
 //!   concurrent change and no unknown field is lost. It sends the whole resource, because directors that predate masks
 //!   clear missing fields.
 
+#![deny(clippy::print_stderr, reason = "`note!` escapes control characters")]
+
+#[macro_use]
+mod terminal;
+
 mod bandwidth;
 mod cluster_file;
 mod commands;
@@ -189,10 +194,10 @@ async fn answer(options: Options, request: Request) -> ExitCode {
         }
         Err(failure) => {
             let text = failure.explain(&session).await;
-            eprintln!("{text}");
+            note!("{text}");
             if session.format() == Format::Json {
                 let message = text.trim_start_matches("error: ");
-                eprintln!("{}", serde_json::json!({"reason": failure.reason(), "message": message}));
+                note!("{}", serde_json::json!({"reason": failure.reason(), "message": message}));
             }
             failure.exit_code()
         }

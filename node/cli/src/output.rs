@@ -11,6 +11,7 @@ use twinrail_proto::grpc::json::to_json;
 use twinrail_proto::grpc::v1;
 
 use super::session::Session;
+use super::terminal::escape_controls;
 use super::text::{NOTHING, short, word};
 use super::{Format, confirm};
 
@@ -48,8 +49,12 @@ pub fn render(table: &Table) -> String {
 /// Exit status after a broken pipe: 128 + SIGPIPE, as shells report it.
 const READER_GONE: i32 = 141;
 
-/// Writes a line to standard output. Exits silently if the pipe is closed, as with `| head`.
+/// Writes a line to standard output, with its control characters escaped. Exits silently if the pipe is closed, as with `| head`.
 pub fn say(text: impl Display) {
+    say_unescaped(escape_controls(&text.to_string()));
+}
+
+pub fn say_unescaped(text: impl Display) {
     if writeln!(std::io::stdout(), "{text}").is_err() {
         std::process::exit(READER_GONE);
     }

@@ -27,7 +27,7 @@ impl Export {
         let described = Present::read(session, session.stale_ok()).await?.describe()?;
         if self.without_identities {
             adapters_of::<Vnic>(&described).filter(|(_, it)| has_static_address(it)).for_each(|(place, _)| {
-                eprintln!("note: {place} has a static IP address; set address or ip_pool for it in the exported file")
+                note!("note: {place} has a static IP address; set address or ip_pool for it in the exported file")
             });
         }
         let file = file_of(described, !self.without_identities);
@@ -36,7 +36,7 @@ impl Export {
             let nowhere =
                 nowhere.chain(adapters_of::<Vhba>(&file).filter(|(_, it)| it.pool().is_none()).map(|it| it.0));
             nowhere.for_each(|place| {
-                eprintln!("note: {place} has an address outside all pools; set a pool for it in the exported file")
+                note!("note: {place} has an address outside all pools; set a pool for it in the exported file")
             });
         }
         match session.format() {

@@ -70,7 +70,7 @@ async fn create(session: &Session, name: String, token_id: String, life: Duratio
         Format::Json => print_json(&to_json(&v1::Token { secret, expire_time })),
         Format::Table => {
             say(secret);
-            eprintln!("the token expires at {}, and cannot be shown again", time(expire_time.as_ref()));
+            note!("the token expires at {}, and cannot be shown again", time(expire_time.as_ref()));
         }
     }
     Ok(())

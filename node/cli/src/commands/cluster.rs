@@ -234,7 +234,7 @@ impl ClusterCommand {
                 let before = homes(session).await?;
                 let response = send!(session, cluster.rebalance(RebalanceRequest { by: by.into() }));
                 let moved = moved(&before, &homes(session).await?);
-                moved.iter().for_each(|line| eprintln!("{line}"));
+                moved.iter().for_each(|line| note!("{line}"));
                 let done = if moved.is_empty() && !session.dry_run() { "already balanced" } else { "rebalanced" };
                 session.print_done(&response, response.outcome.as_ref(), done);
             }

@@ -67,16 +67,16 @@ pub(crate) async fn until_empty(
         // While there is no leader, this director may be elected again.
         let leads = leader.is_empty() || leader == director;
         if led && !leads {
-            eprintln!("{} is now the leader", short(&leader));
+            note!("{} is now the leader", short(&leader));
             led = false;
         }
         let over = Instant::now() >= end;
         if over || (count == 0 && !leads) {
             let now = homes(session).await?;
-            moved(&had, &now).iter().for_each(|line| eprintln!("{line}"));
+            moved(&had, &now).iter().for_each(|line| note!("{line}"));
             let left: BTreeSet<String> = now.into_iter().filter(|(_, home)| home == director).map(|it| it.0).collect();
             if left.is_empty() && !leads {
-                without_agent(director, &vnics(session).await?).iter().for_each(|it| eprintln!("{it}"));
+                without_agent(director, &vnics(session).await?).iter().for_each(|it| note!("{it}"));
                 return Ok(());
             }
             let could_go = could_go(session, director, &left).await?;

@@ -112,7 +112,7 @@ async fn follow(session: &Session, no_wait: bool, doing: &str, task: &str, moves
         }
         (false, false) => {
             if !task.is_empty() {
-                eprintln!("{doing} as task {}", short(task));
+                note!("{doing} as task {}", short(task));
             }
             wait_for_all(session, moves).await.map_err(|failure| task::mention_in(failure, Some(&begun)))?;
         }
@@ -147,14 +147,14 @@ async fn warn_of_pending(session: &Session, moves: &[Move]) {
         if let Some(outcome) = outcome.as_ref().filter(|it| it.pending)
             && let Ok(profile) = get(session, profile, false).await
         {
-            eprintln!("warning: {}", pending_text(&profile, outcome.disruptions.iter().filter(|it| it.blocking)));
+            note!("warning: {}", pending_text(&profile, outcome.disruptions.iter().filter(|it| it.blocking)));
         }
     }
 }
 
 /// The moves run concurrently in the cluster, so they share one deadline.
 async fn wait_for_all(session: &Session, moves: &mut [Move]) -> Result<(), Failure> {
-    combined(&None, moves).disruptions.iter().filter(|it| it.blocking).for_each(|it| eprintln!("waiting: {}", it.text));
+    combined(&None, moves).disruptions.iter().filter(|it| it.blocking).for_each(|it| note!("waiting: {}", it.text));
     let mut changes = Vec::new();
     for it in moves.iter() {
         changes.push(Change::release_of(&get(session, &it.profile, false).await?));

@@ -55,7 +55,7 @@ impl EventCommand {
                     broken = Some(Instant::now());
                     session.endpoints().leave();
                     if can_resume(&lost) && !(lost.message() == CUT_OFF && std::mem::replace(&mut told, true)) {
-                        eprintln!("connection lost ({}); resuming from the last revision", lost.message());
+                        note!("connection lost ({}); resuming from the last revision", lost.message());
                     }
                     lost
                 }
@@ -114,7 +114,7 @@ fn print(format: Format, response: &v1::WatchResponse) {
         (Format::Table, Some(Content::Changes(changes))) => {
             changes.events.iter().for_each(|event| say(line(event)));
         }
-        (Format::Table, Some(Content::Started(_))) => eprintln!("watching after revision {}", response.revision),
+        (Format::Table, Some(Content::Started(_))) => note!("watching after revision {}", response.revision),
         (Format::Table, Some(Content::Progress(_)) | None) => {}
     }
 }

@@ -32,7 +32,7 @@ impl History {
         let request = v1::GetHistoryRequest { resource: self.resource, director, span: span.into() };
         let history = session.traffic().get_history(session.ask(request)).await?.into_inner();
         for missing in &history.missing_directors {
-            eprintln!("warning: the measurements of {} are missing: {}", short(&missing.director), missing.problem);
+            note!("warning: the measurements of {} are missing: {}", short(&missing.director), missing.problem);
         }
         if session.format() == Format::Json {
             print_json(&to_json(&history));

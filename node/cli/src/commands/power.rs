@@ -41,7 +41,7 @@ impl Reboot {
     pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
         if self.cancel {
             upgrade::cancel(session).await?;
-            eprintln!(
+            note!(
                 "to continue, run `twinrail cluster reboot --continue`; `twinrail server refill` brings profiles back"
             );
             return Ok(());
@@ -76,7 +76,7 @@ impl Reboot {
                     .disruptions
                     .iter()
                     .chain(&outcome.warnings)
-                    .for_each(|warning| eprintln!("warning: {}", warning.text));
+                    .for_each(|warning| note!("warning: {}", warning.text));
                 say("nothing was changed (dry run)");
             }
             Format::Table if response.machines.iter().all(|machine| machine.director.is_empty()) => say("rebooted"),
@@ -133,7 +133,7 @@ async fn wait(session: &Session, outcome: Option<&v1::Outcome>) -> Result<(), Fa
 }
 
 async fn follow(session: &Session, name: &str, timeout: Option<Duration>) -> Result<v1::Task, Failure> {
-    eprintln!("following task {}; it continues if this command is interrupted", short(name));
+    note!("following task {}; it continues if this command is interrupted", short(name));
     let task = task::follow(session, name, timeout, STEP_TIMEOUT).await?;
     task::check_result(&task).map(|()| task)
 }

@@ -105,7 +105,7 @@ impl Selection {
             let lost = match session.problems().watch_problems(session.ask_without_end(request)).await {
                 Ok(response) => {
                     let lost = print_changes(session.format(), response.into_inner()).await;
-                    eprintln!("connection lost ({})", lost.message());
+                    note!("connection lost ({})", lost.message());
                     broken = Some(Instant::now());
                     session.endpoints().leave();
                     lost
@@ -142,7 +142,7 @@ async fn print_changes(format: Format, mut stream: tonic::Streaming<v1::ProblemL
 async fn show(session: &Session, name: &str) -> Result<(), Failure> {
     let list = Selection { all: true, profile: None }.list(session).await?;
     if !list.incomplete.is_empty() {
-        eprintln!("warning: {}", list.incomplete);
+        note!("warning: {}", list.incomplete);
     }
     let unknown =
         || Failure::Stopped(format!("problem '{}' is not listed; see `twinrail problem list --all`", short(name)));

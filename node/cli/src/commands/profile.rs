@@ -303,12 +303,12 @@ async fn follow_release(
     let blockers = || outcome.disruptions.iter().filter(|it| it.blocking);
     if no_wait {
         if outcome.pending {
-            eprintln!("warning: {}", pending_text(profile, blockers()));
+            note!("warning: {}", pending_text(profile, blockers()));
         }
         task::mention(Some(outcome));
         return Ok(!outcome.pending && !profile.last_move.as_ref().is_some_and(is_unfinished));
     }
-    blockers().for_each(|it| eprintln!("waiting: {}", it.text));
+    blockers().for_each(|it| note!("waiting: {}", it.text));
     *profile = settle(session, &profile.name, Change::release_of(profile), goal, Some(outcome)).await?;
     mark_done(outcome);
     Ok(true)

@@ -59,7 +59,7 @@ impl History {
         };
         let history = session.traffic().get_profile_history(session.ask(request)).await?.into_inner();
         for missing in &history.missing_directors {
-            eprintln!("warning: the copy of {} is missing: {}", short(&missing.director), missing.problem);
+            note!("warning: the copy of {} is missing: {}", short(&missing.director), missing.problem);
         }
         match session.format() {
             Format::Json => print_json(&to_json(&history)),

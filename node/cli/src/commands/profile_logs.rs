@@ -12,7 +12,7 @@ use twinrail_proto::grpc::v1;
 use super::event::can_resume;
 use crate::Format;
 use crate::failure::Failure;
-use crate::output::say;
+use crate::output::{say, say_unescaped};
 use crate::session::Session;
 use crate::text::{full, full_or_nothing, short, time};
 
@@ -80,32 +80,15 @@ fn print(format: Format, logs: &v1::ProfileLogs, known_problem: &str) {
         return say(to_json(logs));
     }
     if !logs.problem.is_empty() && logs.problem != known_problem {
-        eprintln!("warning: {}", logs.problem);
+        note!("warning: {}", logs.problem);
     }
     if logs.truncated {
-        eprintln!("note: some lines before these are omitted");
+        note!("note: some lines before these are omitted");
     }
     let is_terminal = std::io::stdout().is_terminal();
     for entry in &logs.entries {
         let source = if entry.source() == v1::LogSource::Twinrail { "twinrail" } else { "service" };
-        let text = if is_terminal { escape_controls(&entry.text) } else { entry.text.clone() };
-        say(format_args!("{} {} {source:8} {text}", time(entry.time.as_ref()), short(&logs.server)));
-    }
-}
-
-/// A service logs what its clients send, which must not control the operator's terminal.
-fn escape_controls(text: &str) -> String {
-    let escape = |character: char| match character.is_control() && character != '\t' {
-        true => character.escape_default().to_string(),
-        false => character.to_string(),
-    };
-    text.chars().map(escape).collect()
-}
-
-#[cfg(test)]
-mod tests {
-    #[test]
-    fn only_control_characters_are_escaped() {
-        assert_eq!(super::escape_controls("\t\"é\" \\ \x1b[2J\r"), "\t\"é\" \\ \\u{1b}[2J\\r");
+        let line = format!("{} {} {source:8} {}", time(entry.time.as_ref()), short(&logs.server), entry.text);
+        if is_terminal { say(line) } else { say_unescaped(line) }
     }
 }

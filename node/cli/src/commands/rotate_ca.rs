@@ -12,7 +12,7 @@ use twinrail_security::files;
 use super::user::follow_ca_rotation;
 use crate::Format;
 use crate::failure::Failure;
-use crate::output::print_json;
+use crate::output::{print_json, say};
 use crate::session::{Session, send};
 use crate::text::time;
 
@@ -44,7 +44,7 @@ impl RotateCa {
             (format!("{}. Take a new backup now.", describe(&rotation)), to_json(&rotation))
         };
         match session.format() {
-            Format::Table => println!("{text}"),
+            Format::Table => say(text),
             _ => print_json(&json),
         }
         Ok(())
@@ -102,7 +102,7 @@ async fn follow(session: &Session, begun_at: u64) -> Result<v1::CaRotation, Fail
                 return Ok(rotation);
             }
             if rotation.step != last.step {
-                eprintln!("{}", step_text(rotation.step()));
+                note!("{}", step_text(rotation.step()));
             }
             last = rotation;
         }

@@ -67,9 +67,7 @@ impl SanCommand {
                 let answer = session.sans().list_targets(session.ask(request)).await?.into_inner();
                 session.print_list(&answer.targets);
                 if answer.targets.is_empty() {
-                    eprintln!(
-                        "the array reports no targets for this initiator; pass an authorized name with --initiator"
-                    );
+                    note!("the array reports no targets for this initiator; pass an authorized name with --initiator");
                 }
                 Ok(())
             }

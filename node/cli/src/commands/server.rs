@@ -85,7 +85,7 @@ impl ResourceCommands for v1::Server {
 
     async fn after_rename(session: &Session, new_name: &str) -> Result<(), Failure> {
         if !session.dry_run() {
-            attached_again(session, new_name).await?.problems.iter().for_each(|it| eprintln!("{it}"));
+            attached_again(session, new_name).await?.problems.iter().for_each(|it| note!("{it}"));
         }
         Ok(())
     }
@@ -95,11 +95,11 @@ impl ResourceCommands for v1::Server {
         let has_joined = runs && !verbs::present::<Self>(session, &name).await?.key.is_empty();
         let response = send!(session, servers.delete_server(DeleteServerRequest { name, etag }));
         if has_joined {
-            eprintln!(
+            note!(
                 "the agent is still running and will be rejected; stop it and run `twinrail server leave` on the server"
             );
         } else if runs {
-            eprintln!(
+            note!(
                 "the agent is still running and will register the server again when it reconnects; stop it and \
                  run `twinrail server leave` on the server"
             );

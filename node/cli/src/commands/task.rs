@@ -103,7 +103,7 @@ pub async fn follow(
                 last_response = Instant::now();
                 if status(&task) != reported {
                     reported = status(&task);
-                    eprintln!("{reported}");
+                    note!("{reported}");
                 }
             }
             Err(failure) if is_late || is_permanent(&failure) || last_response.elapsed() >= patience => {
@@ -139,7 +139,7 @@ pub fn check_result(task: &v1::Task) -> Result<(), Failure> {
 
 /// Names the task of a change whose result the command does not wait for.
 pub fn mention(outcome: Option<&v1::Outcome>) {
-    hint(outcome).iter().for_each(|hint| eprintln!("{hint}"));
+    hint(outcome).iter().for_each(|hint| note!("{hint}"));
 }
 
 /// Names the task in the error of a command that has stopped waiting for it.

@@ -53,7 +53,7 @@ fn print(
     match token.filter(|_| session.format() == Format::Table) {
         Some(token) => {
             say(&token.secret);
-            eprintln!(
+            note!(
                 "pass this token to `twinrail {next}` on the joining machine; it expires at {}",
                 time(token.expire_time.as_ref())
             );

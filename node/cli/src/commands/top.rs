@@ -10,8 +10,9 @@ use twinrail_proto::grpc::v1;
 use super::traffic::{bottleneck, flows, mbps, rate};
 use crate::Format;
 use crate::failure::Failure;
-use crate::output::{print_json, render, say, table};
+use crate::output::{print_json, render, say, say_unescaped, table};
 use crate::session::Session;
+use crate::terminal::escape_controls;
 use crate::text::{NOTHING, or_nothing, short, word};
 
 /// As often as the directors measure.
@@ -45,7 +46,7 @@ impl Top {
     /// Runs until it is interrupted. While no director answers, the error replaces the tables.
     async fn refresh(&self, session: &Session, mut screen: String) {
         loop {
-            say(format_args!("{CLEAR}{screen}\n\nPress Ctrl-C to quit."));
+            say_unescaped(format_args!("{CLEAR}{}\n\nPress Ctrl-C to quit.", escape_controls(&screen)));
             tokio::time::sleep(REFRESH).await;
             screen = match self.read(session).await {
                 Ok(traffic) => tables(&traffic),

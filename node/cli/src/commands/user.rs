@@ -195,7 +195,7 @@ pub async fn follow_ca_rotation(session: &Session) {
         Ok(())
     };
     if let Ok(Err(Failure::Stopped(problem))) = tokio::time::timeout(session.timeout() / 4, follow).await {
-        eprintln!("warning: the cluster's CA is being replaced, but your credentials cannot follow: {problem}");
+        note!("warning: the cluster's CA is being replaced, but your credentials cannot follow: {problem}");
     }
 }
 

@@ -98,7 +98,7 @@ impl Web {
                 let tls = self.tls(&hosts)?;
                 let url = format!("https://{}:{}", hosts[0], address.port());
                 say(&url);
-                eprintln!("create a login link with `twinrail web login {url} [--user NAME]`");
+                note!("create a login link with `twinrail web login {url} [--user NAME]`");
                 (Mode::Team, hosts, Some(tls))
             }
             None => (personal(session, address), Vec::new(), None),
@@ -160,7 +160,7 @@ impl Web {
             None => {
                 BrowserTls::self_signed(hosts.iter().map(|it| it.replace(['[', ']'], "")).collect()).inspect(|it| {
                     let fingerprint = it.fingerprint.0.map(|byte| format!("{byte:02x}")).concat();
-                    eprintln!("using a self-signed certificate with the SHA-256 fingerprint {fingerprint}");
+                    note!("using a self-signed certificate with the SHA-256 fingerprint {fingerprint}");
                 })
             }
         };
@@ -170,9 +170,9 @@ impl Web {
 
 fn personal(session: &Session, address: SocketAddr) -> Mode {
     if !session.is_known_elsewhere() {
-        eprintln!("note: without a user certificate, the UI cannot switch to another director if this one stops");
+        note!("note: without a user certificate, the UI cannot switch to another director if this one stops");
     }
-    eprintln!("open this link in a browser; it works once, and a new link is printed after each login");
+    note!("open this link in a browser; it works once, and a new link is printed after each login");
     Mode::Personal { url: format!("http://{address}"), actor: session.actor().replacen("cli:", "web:", 1) }
 }
 
@@ -182,7 +182,7 @@ async fn print_login(session: &Session, url: &str, user: Option<&str>) -> Result
     match response.token.as_ref().filter(|_| session.format() == Format::Table) {
         Some(token) => {
             say(link(url, &token.secret));
-            eprintln!("this link works once, and expires at {}", time(token.expire_time.as_ref()));
+            note!("this link works once, and expires at {}", time(token.expire_time.as_ref()));
         }
         None => session.print_done(&response, response.outcome.as_ref(), "created"),
     }

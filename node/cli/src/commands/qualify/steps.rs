@@ -43,7 +43,7 @@ impl<'a> Steps<'a> {
         let directors = self.test_logins().await;
         for home in &directors {
             for second in directors.iter().filter(|second| *second != home) {
-                eprintln!("testing a login from {second} while {home} is logged in");
+                note!("testing a login from {second} while {home} is logged in");
                 let duplicate = Duplicate { home: home.clone(), second: second.clone(), ..Duplicate::default() };
                 let tested = self.test_duplicate(duplicate.clone()).await;
                 self.report.duplicates.push(tested.unwrap_or_else(|problem| Duplicate { problem, ..duplicate }));
@@ -58,7 +58,7 @@ impl<'a> Steps<'a> {
         if let Some(home) = first_home.filter(|home| directors.contains(home))
             && let Err(problem) = self.move_to(&home).await
         {
-            eprintln!("warning: the vHBA has not returned to {home}: {problem}");
+            note!("warning: the vHBA has not returned to {home}: {problem}");
         }
     }
 
@@ -67,7 +67,7 @@ impl<'a> Steps<'a> {
         let mut working = Vec::new();
         for index in 0..self.report.logins.len() {
             let director = self.report.logins[index].director.clone();
-            eprintln!("logging in from {director}");
+            note!("logging in from {director}");
             let result = self.move_to(&director).await;
             let login = &mut self.report.logins[index];
             match result {
@@ -115,10 +115,10 @@ impl<'a> Steps<'a> {
                 self.move_to(&directors[0]).await.ok();
                 break;
             }
-            eprintln!("takeover {number} of {count}, from {from} to {to}");
+            note!("takeover {number} of {count}, from {from} to {to}");
             result = self.take_over(&load, from, to).await;
         }
-        eprintln!("verifying all blocks");
+        note!("verifying all blocks");
         let tally = tokio::task::spawn_blocking(|| load.finish()).await.map_err(|error| error.to_string())?;
         self.report.set_tally(&tally);
         result.and(tally.failure.map_or(Ok(()), Err))
@@ -182,7 +182,7 @@ impl<'a> Steps<'a> {
             };
             if shown_at.elapsed() >= PROGRESS {
                 shown_at = Instant::now();
-                eprintln!("waiting for {director}: {problem}");
+                note!("waiting for {director}: {problem}");
             }
             sleep(POLL).await;
         }

@@ -163,7 +163,7 @@ pub(crate) async fn settle(
 ) -> Result<v1::Profile, Failure> {
     let result = settle_until(session, name, change, goal, outcome, &mut Deadline::new(session)).await;
     let profile = result.map_err(|failure| super::task::mention_in(failure, outcome))?;
-    super::adapter::shared_disks(&profile).for_each(|text| eprintln!("warning: {text}"));
+    super::adapter::shared_disks(&profile).for_each(|text| note!("warning: {text}"));
     warn_of_risks(&profile, outcome);
     Ok(profile)
 }
@@ -173,7 +173,7 @@ pub fn warn_of_risks(profile: &v1::Profile, outcome: Option<&v1::Outcome>) {
     let reported = outcome.map(|outcome| outcome.disruptions.as_slice()).unwrap_or_default();
     for warning in profile.application.iter().flat_map(|status| &status.warnings) {
         if !reported.iter().any(|disruption| disruption.reason == warning.reason) {
-            eprintln!("warning: {}", warning.text);
+            note!("warning: {}", warning.text);
         }
     }
 }
@@ -258,7 +258,7 @@ pub(crate) async fn settle_until(
             Progress::Missing(_) if is_pending(&profile) => sleep(LOOK_AT_PENDING).await,
             Progress::Missing(what) => {
                 if is_busy && now >= start + 2 * MOMENT && reported.as_ref() != Some(&what) {
-                    eprintln!("waiting: {}", reported.insert(what));
+                    note!("waiting: {}", reported.insert(what));
                 }
                 sleep(LOOK_AGAIN).await;
             }
@@ -315,7 +315,7 @@ pub(crate) async fn follow_all(
         if let Ok(Ok(told)) =
             timeout(3 * MOMENT, who_waits(session, &mut Deadline::after(MOMENT), wait, concerns)).await
         {
-            told.iter().for_each(|it| eprintln!("not ready yet: {it}"));
+            told.iter().for_each(|it| note!("not ready yet: {it}"));
         }
         return Ok(());
     }
@@ -389,7 +389,7 @@ async fn say_what_waits(session: &Session, name: &str, change: Change<'_>) -> Re
             // The server may not have noticed the change yet.
             Some(Progress::There) if Instant::now() + MOMENT < end + NOTICED_WITHIN => sleep(LOOK_AGAIN).await,
             Some(Progress::Missing(what) | Progress::Failed(what)) => {
-                eprintln!("not ready yet (use --wait to wait for it): {what}");
+                note!("not ready yet (use --wait to wait for it): {what}");
                 return Ok(true);
             }
             known => return Ok(known.is_some()),

@@ -33,7 +33,7 @@ pub async fn run(session: &Session, restart_all: bool) -> Result<Vec<String>, Fa
         let leader = cluster(session).await?.leader;
         let step = steps.remove(steps.iter().position(|it| it.director != leader).unwrap_or(0));
         let name = short(&step.director);
-        eprintln!("{name}: {} > {}", step.process.running_version, step.process.installed_version);
+        note!("{name}: {} > {}", step.process.running_version, step.process.installed_version);
         if !session.dry_run()
             && let Err(failure) = step.run(session, &known_faults).await
         {
@@ -70,7 +70,7 @@ async fn plan(session: &Session, survey: &Survey, restart_all: bool) -> Result<V
 
 impl Step {
     async fn run(&self, session: &Session, known_faults: &BTreeSet<String>) -> Result<(), Failure> {
-        let (name, progress) = (&self.director, |text| eprintln!("{}: {text}", short(&self.director)));
+        let (name, progress) = (&self.director, |text| note!("{}: {text}", short(&self.director)));
         progress("draining");
         let before = drain::before(session, name).await?;
         self.drain(session, false).await?;

@@ -13,8 +13,8 @@ const BACKUPS: &str = "Directors back up to /var/backups/twinrail by themselves.
 
 pub fn print(process: &v1::RestartDirectorResponse, cluster: &v1::Cluster) {
     if process.running_version.starts_with("0.5.") && !process.installed_version.starts_with("0.5.") {
-        eprintln!("Release 0.6 changes these defaults. The changelog has all upgrade steps.");
-        steps(cluster).for_each(|step| eprintln!("* {step}"));
+        note!("Release 0.6 changes these defaults. The changelog has all upgrade steps.");
+        steps(cluster).for_each(|step| note!("* {step}"));
     }
 }
 

@@ -44,7 +44,7 @@ impl Upgrade {
             changed_defaults::print(&process, &cluster);
         }
         let restarted = if let Some(task) = task::running(session, v1::TaskKind::Upgrade).await? {
-            eprintln!("an upgrade is already running");
+            note!("an upgrade is already running");
             follow(session, &task.name).await?;
             task.remaining.iter().map(|director| short(director)).collect()
         } else if !cluster.upgrade_unfinalized {
@@ -61,7 +61,7 @@ pub(super) async fn cancel(session: &Session) -> Result<(), Failure> {
     // The change is committed, so a failed status query is not an error.
     for director in cluster(session).await.unwrap_or_default().directors {
         if director.admin_state() == v1::AdminState::Drained {
-            eprintln!("director {0} is drained; run `twinrail director resume {0}`", short(&director.director));
+            note!("director {0} is drained; run `twinrail director resume {0}`", short(&director.director));
         }
     }
     Ok(())
@@ -76,7 +76,7 @@ async fn start(session: &Session, restart_all: bool) -> Result<Vec<String>, Fail
     let outcome = response.outcome.unwrap_or_default();
     let mut directors = Vec::new();
     for effect in outcome.effects.iter().filter(|effect| effect.field == "version") {
-        eprintln!("{}: {} > {}", short(&effect.resource), effect.before(), effect.after());
+        note!("{}: {} > {}", short(&effect.resource), effect.before(), effect.after());
         directors.push(short(&effect.resource));
     }
     follow(session, &outcome.task).await?;
@@ -87,7 +87,7 @@ async fn follow(session: &Session, name: &str) -> Result<(), Failure> {
     if session.dry_run() || name.is_empty() {
         return Ok(());
     }
-    eprintln!("following task {}; it continues if this command is interrupted", short(name));
+    note!("following task {}; it continues if this command is interrupted", short(name));
     task::check_result(&task::follow(session, name, None, step_timeout(session)).await?)
 }
 
@@ -101,7 +101,7 @@ async fn report(session: &Session, done: &[String]) -> Result<(), Failure> {
         }
     }
     if cluster(session).await?.upgrade_unfinalized {
-        eprintln!("when you no longer need a rollback, run `twinrail cluster finalize`");
+        note!("when you no longer need a rollback, run `twinrail cluster finalize`");
     }
     Ok(())
 }
