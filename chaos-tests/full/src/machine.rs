@@ -9,7 +9,6 @@ use anyhow::Result;
 use parking_lot::Mutex;
 use rand::rngs::SmallRng;
 use rand::{RngExt, SeedableRng};
-use tokio::sync::broadcast::error::RecvError;
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 use twinrail_common::clock::unix_millis;
@@ -18,7 +17,7 @@ use twinrail_common::config::{
 };
 use twinrail_director::{Cluster, Director, Environment, RaftSettings, Vhbas};
 use twinrail_proto::domain::{DirectorId, DirectorRole, Name, Rail};
-use twinrail_raft_store::store::{Backup, Checks, Identity, Notice, StateView, Store, Workers};
+use twinrail_raft_store::store::{Backup, Checks, Compacted, Identity, StateView, Store, Workers};
 
 use super::bugs::Bug;
 use super::clock;
@@ -272,18 +271,16 @@ fn name(number: u8) -> Name {
 async fn follow(director: u8, state: StateView, record: Record) {
     let mut notices = state.subscribe();
     loop {
-        match notices.recv().await {
-            Ok(Notice::Changed(changed)) => {
+        match notices.next().await {
+            Ok(changed) => {
                 let (revision, changes) = (changed.revision.0, digest(&format!("{:?}", changed.events)));
                 record.note(|| format!("d{director} applied {revision} {changes:016x}"));
                 record.observe(invariants::APPLIED_ALIKE, |seen| seen.applied.changed(director, revision, changes));
             }
-            Ok(Notice::Restored(revision)) => {
+            Err(Compacted { oldest: revision }) => {
                 record.note(|| format!("d{director} restored {revision}"));
                 record.with(|seen| seen.counts.snapshots_installed += 1);
             }
-            Err(RecvError::Lagged(_)) => {}
-            Err(RecvError::Closed) => return,
         }
     }
 }

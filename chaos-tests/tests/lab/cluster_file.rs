@@ -114,6 +114,9 @@ fn a_file_that_is_wrong_changes_nothing() -> Result<()> {
         ensure!(cli.run("lan list")?.trim() == "none", "a part of the file was applied");
         let done = apply(lab, &cli, &file("mac_pool = \"macs\""), "")?;
         ensure!(done.contains("created    lan prod") && done.contains("created    template web"), "{done}");
+        let other_team = "name = 'other'\n[lan.prod]\nport = 'lan1'";
+        let planned = apply(lab, &cli, other_team, "--prune --dry-run")?;
+        ensure!(planned.contains("may undo this change") && planned.contains("kept       pool macs"), "{planned}");
         a_portal_may_be_a_host_name(lab, &cli)
     })
 }

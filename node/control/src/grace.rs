@@ -8,7 +8,7 @@ use twinrail_failover::grace::{self, Boot, Consent, GraceHolder, Request};
 use twinrail_failover::lease::renew_every;
 use twinrail_failover::{Health, Moment};
 use twinrail_proto::domain::{AdapterId, Epoch, Name, Profile, Revision, SanKind, TrafficState, Vhba};
-use twinrail_raft_store::state::{State, Versioned};
+use twinrail_raft_store::state::{Shared, State, Versioned};
 
 use crate::Lease;
 use crate::uplinks::Uplinks;
@@ -86,7 +86,7 @@ impl Grace {
         let silent = context.detector.silent().filter(|(_, from)| *from <= context.now);
         let before = std::mem::replace(&mut self.silent, silent.map(|(director, _)| director.clone()).collect());
         self.next_silent_at = context.detector.silent().map(|(_, from)| from).filter(|from| context.now < *from).min();
-        let has_offers = |found: &Versioned<Profile>| {
+        let has_offers = |found: &Shared<Versioned<Profile>>| {
             !self.offers(&found.value, context).is_empty() && self.grace_for(found, context).is_some()
         };
         !self.silent.is_subset(&before) && context.state.profiles().values().any(has_offers)

@@ -7,7 +7,7 @@ use twinrail_failover::spares::{Agents, Coverage, Fleet, Policies, Wait};
 use twinrail_proto::domain::{
     Binding, CopiedAddresses, Director, Lan, MoveProblem, Name, Profile, Resource, ResourceKind, Server,
 };
-use twinrail_raft_store::state::{Event, Link, State, Versioned, Vocabulary, reservable};
+use twinrail_raft_store::state::{Event, Link, State, Table, Vocabulary, reservable};
 
 use crate::Quorum;
 
@@ -21,7 +21,7 @@ pub struct Outline<'a> {
 
 impl<'a> Outline<'a> {
     pub fn of(state: &'a State) -> Self {
-        fn values<T>(table: &BTreeMap<Name, Versioned<T>>) -> BTreeMap<&Name, &T> {
+        fn values<T>(table: &Table<T>) -> BTreeMap<&Name, &T> {
             table.iter().map(|(name, stored)| (name, &stored.value)).collect()
         }
         Self {

@@ -11,7 +11,7 @@ use twinrail_failover::lease::{Grantor, grantor_wait};
 use twinrail_failover::release::Complete;
 use twinrail_failover::{Moment, permit};
 use twinrail_proto::domain::{BindingPhase, Director, Name, Profile, Revision};
-use twinrail_raft_store::state::{State, Versioned};
+use twinrail_raft_store::state::{Shared, State, Versioned};
 
 /// The answer to an agent's request.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -126,7 +126,7 @@ impl Permits {
         let profile = state.profiles().get(&release.profile);
         let Some(profile) = profile.filter(|_| self.releasing.contains_key(&release.profile)) else { return now };
         let fenced_at = *self.fenced.entry((release.profile.clone(), release.revision)).or_insert(now);
-        let last_grant = |(director, record): (&Name, &Versioned<Director>)| {
+        let last_grant = |(director, record): (&Name, &Shared<Versioned<Director>>)| {
             let reported = self.reports.get(director).and_then(|(came, report)| {
                 let last = report.get(&release.profile).filter(|last| last.revision == release.revision)?;
                 Some(*came - last.age)

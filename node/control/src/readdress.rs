@@ -12,7 +12,7 @@ use twinrail_raft_store::state::State;
 /// One of the failed directors that may be serving the server at its old addresses, under a grace.
 pub fn possible_home<'a>(state: &State, server: &Name, mut failed: impl Iterator<Item = &'a Name>) -> Option<&'a Name> {
     let may_serve = |name: &&Name| {
-        let Some(director) = state.directors().get(name) else { return false };
+        let Some(director) = state.directors().get(*name) else { return false };
         state.profiles_on(server).any(|profile| !state.possible_grace_for(&director.value, profile).is_none())
     };
     failed.find(may_serve).filter(|_| !state.servers_off().contains_key(server))

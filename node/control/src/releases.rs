@@ -44,10 +44,11 @@ impl ReleaseBook {
             *self = Self { term, releases: Releases::default() };
         }
         let profiles = state.profiles().values();
-        let releasing = profiles.filter_map(|it| Some((Releasing::of_profile(&it.value, it.modified)?, &it.value)));
+        let releasing: Vec<_> =
+            profiles.filter_map(|it| Some((Releasing::of_profile(&it.value, it.modified)?, &it.value))).collect();
         // All directors count: one that has just become a witness may serve adapters until its lease ends.
-        let carriers = state.directors().keys();
-        self.releases.sync(releasing.clone().map(|(it, _)| it).collect(), carriers.clone().cloned().collect(), now);
+        let carriers = || state.directors().keys();
+        self.releases.sync(releasing.iter().map(|(it, _)| it.clone()).collect(), carriers().cloned().collect(), now);
         for (it, profile) in releasing {
             self.releases.set_graces(&it.profile, graces(state, profile, &it.from), now);
             self.releases.on_agent(&it.from, heard.agents.is_attached(&it.from) && !heard.lost.contains_key(&it.from));
@@ -57,7 +58,7 @@ impl ReleaseBook {
                 self.releases.on_acknowledged(&it.profile, &it.from, it.revision);
             }
         }
-        for director in carriers {
+        for director in carriers() {
             if let Some(revision) = heard.grants.enforced_by(term, director) {
                 self.releases.on_applied(director, revision);
             }

@@ -193,7 +193,7 @@ impl Spares {
             return;
         }
         // No server is judged while the cluster is stopped, and all waits begin with its start.
-        let profiles = state.profiles().values().map(|it| &it.value).filter(|_| state.cluster_stop().is_none());
+        let profiles = state.profiles().iter().map(|(_, it)| &it.value).filter(|_| state.cluster_stop().is_none());
         let protected = profiles.filter(|it| is_protected(it));
         let servers: BTreeSet<&Name> = protected.clone().flat_map(|it| &it.binding).map(|it| &it.server).collect();
         self.protected.retain(|server, _| servers.contains(server));

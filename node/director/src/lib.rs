@@ -48,5 +48,5 @@ pub use crate::machine::vhba::{Vhbas, guard_ports};
 pub use crate::process::assembly::{Director, Environment};
 pub use crate::process::run::run;
 pub use crate::raft::RaftSettings;
-pub use crate::raft::calls::{CallError, Intent, LeaderRequest, WatchError, new_request_id};
+pub use crate::raft::calls::{CallError, Intent, LeaderRequest, new_request_id};
 pub use crate::raft::peers::Vote;

@@ -81,7 +81,7 @@ fn starting(left: usize) -> String {
 }
 
 fn deployed(state: &State) -> impl Iterator<Item = &Versioned<Profile>> + Clone {
-    state.profiles().values().filter(|stored| stored.value.binding.is_some())
+    state.profiles().iter().map(|(_, stored)| &**stored).filter(|stored| stored.value.binding.is_some())
 }
 
 /// Whether the profile's application is running, is stopping, or has failed to stop.

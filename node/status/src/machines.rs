@@ -58,8 +58,8 @@ fn add_missing_uplinks(state: &State, name: &Name, findings: &mut Findings) {
     if state.directors().get(name).is_none_or(|director| director.value.role == DirectorRole::Witness) {
         return;
     }
-    let lans = state.lans().values().map(|lan| &lan.value);
-    let sans = state.sans().values().map(|san| &san.value);
+    let lans = state.lans().iter().map(|(_, lan)| &lan.value);
+    let sans = state.sans().iter().map(|(_, san)| &san.value);
     let has_lan = lans.clone().any(|lan| lan.uplinks.contains_key(name));
     let has_san = sans.clone().any(|san| san.is_reached_by(name));
     let lans = lans.filter(|lan| !has_lan && !lan.uplinks.is_empty()).map(|lan| ("lan", &lan.name));

@@ -22,7 +22,7 @@ impl State {
 
     fn answer_to(&self, request_id: &RequestId) -> Option<(Revision, &Answer)> {
         let &revision = self.index.answers.get(request_id)?;
-        Some((revision, self.record.answers.get(&revision)?))
+        Some((revision, &**self.record.answers.get(&revision)?))
     }
 
     /// Returns `None` for a new request.
@@ -66,10 +66,11 @@ impl State {
         let touched = changes.events.iter().take(MAX_TOUCHED_PER_ANSWER);
         let touched = touched.map(|event| (event.key.clone(), event.change)).collect();
         let answer = Answer { request_id: request_id.clone(), intent: command.intent, touched };
-        self.record.answers.insert(changes.revision, answer);
+        self.record.answers.insert(changes.revision, answer.into());
         self.index.answers.insert(request_id.clone(), changes.revision);
         if self.record.answers.len() > MAX_ANSWERS
-            && let Some((_, oldest)) = self.record.answers.pop_first()
+            && let Some(&(revision, _)) = self.record.answers.get_min()
+            && let Some(oldest) = self.record.answers.remove(&revision)
         {
             self.index.answers.remove(&oldest.request_id);
         }

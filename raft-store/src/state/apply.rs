@@ -1,8 +1,8 @@
 //! The only way to change a state: plan on a draft, then commit its changes.
 
-use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, VecDeque};
 
+use imbl::OrdMap;
 use twinrail_proto::domain::{MacAddress, Profile, Revision, UnixMillis, Wwn};
 
 use super::draft::{Changes, Draft};
@@ -13,12 +13,6 @@ use super::outcome::{Applied, Audience, Outcome};
 use super::record::{ClusterTiming, Versioned};
 use super::stored_resource::{StoredResource, for_each_kind};
 use super::{Command, Former, Operation, Rejection, State, Vocabulary, audit, operations, rules};
-
-#[expect(clippy::large_enum_variant, reason = "replays are rare")]
-pub(crate) enum Decision {
-    Replay(Applied),
-    Commit(Changes),
-}
 
 impl State {
     /// Applies one command, the log entry of this revision. A rejection changes nothing.
@@ -31,34 +25,16 @@ impl State {
         if command.operation == Operation::CorrectTime {
             self.correct_time(command.at);
         }
-        let decision = self.decide(audience, revision, command)?;
-        Ok(self.install(audience, command, decision))
-    }
-
-    /// The part of [`Self::apply_for`] that takes long, and needs no exclusive access. Not for `CorrectTime`.
-    pub(crate) fn decide(
-        &self,
-        audience: Audience,
-        revision: Revision,
-        command: &Command,
-    ) -> Result<Decision, Rejection> {
         if let Some(applied) = self.answered_before(command)? {
-            return Ok(Decision::Replay(applied));
+            return Ok(applied);
         }
         let described_for = if audit::names_fields(command) { Audience::People } else { audience };
-        Ok(Decision::Commit(self.plan(described_for, revision, command)?))
-    }
-
-    /// The state must be as it was for the decision.
-    pub(crate) fn install(&mut self, audience: Audience, command: &Command, decision: Decision) -> Applied {
-        let mut applied = match decision {
-            Decision::Replay(applied) => applied,
-            Decision::Commit(changes) => self.commit(command, changes),
-        };
-        if audience == Audience::Nobody {
+        let changes = self.plan(described_for, revision, command)?;
+        let mut applied = self.commit(command, changes);
+        if described_for != audience {
             applied.effects.clear();
         }
-        applied
+        Ok(applied)
     }
 
     /// Returns what [`Self::apply`] would return now, without changing the state.
@@ -163,16 +139,8 @@ impl State {
                 table.remove(&name);
                 continue;
             };
-            match table.entry(name) {
-                Entry::Vacant(free) => {
-                    let (created, created_at) = (revision, at);
-                    free.insert(Versioned { value, created, modified: revision, created_at, modified_at: at });
-                }
-                Entry::Occupied(mut taken) => {
-                    let versioned = taken.get_mut();
-                    (versioned.value, versioned.modified, versioned.modified_at) = (value, revision, at);
-                }
-            }
+            let (created, created_at) = table.get(&name).map_or((revision, at), |old| (old.created, old.created_at));
+            table.insert(name, Versioned { value, created, modified: revision, created_at, modified_at: at }.into());
         }
     }
 
@@ -199,7 +167,8 @@ impl State {
             wwns.rename(&from, &to);
         }
         if let Some((from, to)) = &changes.extras.renamed_san {
-            let on_it = self.record.former_wwns.values_mut().filter(|it| it.san.as_ref() == Some(from));
+            let on_it =
+                self.record.former_wwns.iter_mut().map(|(_, former)| former).filter(|it| it.san.as_ref() == Some(from));
             on_it.for_each(|it| it.san = Some(to.clone()));
         }
     }
@@ -229,8 +198,8 @@ fn push<T>(ring: &mut VecDeque<T>, entry: Option<T>, most: usize) {
 
 /// The quarantined identities of one kind: the stored maps, and their index.
 struct Quarantine<'a, I> {
-    until: &'a mut BTreeMap<I, UnixMillis>,
-    former: &'a mut BTreeMap<I, Former>,
+    until: &'a mut OrdMap<I, UnixMillis>,
+    former: &'a mut OrdMap<I, Former>,
     ledger: &'a mut Ledger,
 }
 

@@ -67,7 +67,7 @@ impl State {
             None if names_fields(command) => changed_fields(&resource, &changes.effects),
             None => Vec::new(),
         };
-        self.record.audit.push_back(AuditEntry {
+        let entry = AuditEntry {
             revision: changes.revision,
             at: changes.at,
             actor: cut(&command.actor),
@@ -78,7 +78,8 @@ impl State {
                 _ => resource,
             },
             outcome: if refused { REFUSED.to_owned() } else { count(&changes.events) },
-        });
+        };
+        self.record.audit.push_back(entry.into());
         if self.record.audit.len() > MAX_AUDIT_ENTRIES {
             self.record.audit.pop_front();
         }

@@ -71,7 +71,7 @@ impl State {
     /// Responses are kept for longer than audit entries.
     fn answered_as(&self, other: &State, revision: Revision) -> bool {
         let request = |state: &State| state.record.answers.get(&revision).map(|it| it.request_id.clone());
-        let forgotten = self.record.answers.first_key_value().is_none_or(|(oldest, _)| *oldest > revision);
+        let forgotten = self.record.answers.get_min().is_none_or(|(oldest, _)| *oldest > revision);
         forgotten || request(self) == request(other)
     }
 
@@ -90,7 +90,7 @@ impl State {
 
     fn noted(&self, revision: Revision) -> Option<&AuditEntry> {
         let audit = &self.record.audit;
-        audit.binary_search_by_key(&revision, |it| it.revision).ok().map(|index| &audit[index])
+        audit.binary_search_by_key(&revision, |it| it.revision).ok().map(|index| &*audit[index])
     }
 
     fn corrected(&self, entry: &AuditEntry) -> UnixMillis {
@@ -114,12 +114,12 @@ impl State {
     /// The revision of the newest change by a user. If the audit trail is full and has none, that of its oldest entry.
     fn newest_of_people(&self) -> Revision {
         let audit = &self.record.audit;
-        let oldest = audit.front().filter(|_| audit.len() >= MAX_AUDIT_ENTRIES);
+        let oldest = self.audit().next().filter(|_| audit.len() >= MAX_AUDIT_ENTRIES);
         self.by_people().or(oldest).map_or(Revision(0), |it| it.revision)
     }
 
     fn by_people(&self) -> Option<&AuditEntry> {
-        self.record.audit.iter().rev().find(|it| !self.is_of_a_machine(it))
+        self.audit().rev().find(|it| !self.is_of_a_machine(it))
     }
 
     /// Whether the entry is not a user's change: a director's own change, a server attaching, or a refused call. A user
@@ -147,7 +147,7 @@ impl State {
             director.value.store_id = (name == own).then(|| store_id.to_owned());
         }
         // This includes adapters that were never served: the former cluster may have served them since.
-        for profile in self.record.profiles.values_mut() {
+        for (_, profile) in &mut self.record.profiles {
             profile.value.homes_mut().for_each(|(_, home)| home.epoch.0 = further(home.epoch.0, ahead));
             // The former cluster may have cancelled a pending move since.
             profile.value.binding.iter_mut().for_each(|binding| binding.pending = None);
@@ -155,7 +155,7 @@ impl State {
         }
         self.index = Index::build(&self.record);
         let claimed = self.record.servers.values().filter(|it| it.value.machine_id.is_some());
-        self.record.awaited_servers = claimed.map(|it| it.value.name.clone()).collect();
+        self.record.awaited_servers = BTreeSet::from_iter(claimed.map(|it| it.value.name.clone())).into();
         // The servers' reports are recorded by operations of 0.3.
         self.record.level = self.record.level.max(Some(super::Vocabulary::RELEASE_0_3.0));
     }
@@ -238,7 +238,7 @@ mod tests {
                 created_at: 1,
                 modified_at: 1,
             };
-            state.record.directors.insert(name, value);
+            state.record.directors.insert(name, value.into());
         }
         for &(revision, actor) in changes {
             let first = MacAddress::from_u64(0x0200_0000_0000 + revision).unwrap();
@@ -312,7 +312,7 @@ mod tests {
             let mut state = state(&[], &[(revision, "root@a")]);
             state.record.audit[0].at = at;
             let answer = Answer { request_id: RequestId(request.to_owned()), intent: 0, touched: Vec::new() };
-            state.record.answers.insert(Revision(5), answer);
+            state.record.answers.insert(Revision(5), answer.into());
             state
         };
         for (at, request, lost) in [(40, "one", false), (60, "one", true), (40, "other", true)] {

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 
+use imbl::OrdMap;
 use twinrail_proto::domain::{
     AdapterKind, MacAddress, MacSource, Name, Profile, Template, TemplateMode, UnixMillis, Wwn, WwnSource,
 };
@@ -104,12 +105,7 @@ fn named_wwnns(operation: &Operation) -> Vec<(&Name, String, Wwn)> {
 
 /// The identities in `named` that another adapter of the same profile had, with `adapter` substituted as their previous
 /// owner so that it may reclaim them.
-fn of_profile<I: Identity>(
-    former: &BTreeMap<I, Former>,
-    profile: &Name,
-    adapter: &str,
-    named: &[I],
-) -> Vec<(I, Former)> {
+fn of_profile<I: Identity>(former: &OrdMap<I, Former>, profile: &Name, adapter: &str, named: &[I]) -> Vec<(I, Former)> {
     let own = format!("profiles/{profile}/");
     let found = named.iter().filter_map(|identity| Some((*identity, former.get(identity)?)));
     let others = found.filter(|(_, it)| it.adapter.starts_with(&own) && it.adapter != adapter);
@@ -135,8 +131,8 @@ fn missing<'a>(profile: &'a Profile, template: &'a Template) -> impl Iterator<It
 /// The quarantined identities that these adapters had, ordered by the end of their quarantine.
 fn former<I: Identity>(
     ledger: &Ledger,
-    former: &BTreeMap<I, Former>,
-    quarantine: &BTreeMap<I, UnixMillis>,
+    former: &OrdMap<I, Former>,
+    quarantine: &OrdMap<I, UnixMillis>,
     adapters: &[String],
 ) -> Vec<(I, Former)> {
     let found = adapters.iter().flat_map(|adapter| ledger.former_of::<I>(adapter));

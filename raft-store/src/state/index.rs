@@ -1,23 +1,31 @@
 //! Indexes derived from the record, for lookups in logarithmic time. They are never stored, but rebuilt on load.
 
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::net::IpAddr;
 
+use imbl::{HashMap, OrdMap, OrdSet};
 use twinrail_proto::domain::{AdapterId, Name, Profile, Revision};
 
-use super::RequestId;
 use super::bandwidth::Reservations;
 use super::identity::Ledger;
 use super::record::Record;
+use super::{RequestId, Shared};
+
+/// The names of the profiles that refer to each key.
+pub(super) type Users<K> = OrdMap<K, OrdSet<Name>>;
 
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(super) struct Index {
     /// Adapter → its profile.
-    pub adapters: BTreeMap<AdapterId, Name>,
+    pub adapters: OrdMap<AdapterId, Name>,
     /// Server → the profiles that take room on it: those bound to it and those moving to it.
-    pub occupants: BTreeMap<Name, BTreeSet<Name>>,
+    pub occupants: Users<Name>,
     /// QoS policy → the deployed profiles that use it.
-    pub policy_users: BTreeMap<Name, BTreeSet<Name>>,
-    pub reservations: Reservations,
+    pub policy_users: Users<Name>,
+    /// Template → its profiles.
+    pub members: Users<Name>,
+    pub addresses: Users<IpAddr>,
+    pub gateways: Users<IpAddr>,
+    pub reservations: Shared<Reservations>,
     pub macs: Ledger,
     pub wwns: Ledger,
     pub answers: HashMap<RequestId, Revision>,
@@ -25,7 +33,7 @@ pub(super) struct Index {
 
 impl Index {
     pub fn build(record: &Record) -> Self {
-        let mut index = Self { reservations: Reservations::build(record), ..Self::default() };
+        let mut index = Self { reservations: Reservations::build(record).into(), ..Self::default() };
         record.profiles.values().for_each(|profile| index.learn(&profile.value));
         record.quarantined_macs.iter().for_each(|(&mac, &until)| index.macs.rest(mac, until));
         record.quarantined_wwns.iter().for_each(|(&wwn, &until)| index.wwns.rest(wwn, until));
@@ -37,12 +45,11 @@ impl Index {
     }
 
     pub fn learn(&mut self, profile: &Profile) {
-        for server in occupied(profile) {
-            self.occupants.entry(server.clone()).or_default().insert(profile.name.clone());
-        }
-        for policy in policies_in_use(profile) {
-            self.policy_users.entry(policy.clone()).or_default().insert(profile.name.clone());
-        }
+        add(&mut self.occupants, occupied(profile).cloned(), profile);
+        add(&mut self.policy_users, policies_in_use(profile).cloned(), profile);
+        add(&mut self.members, profile.template.clone(), profile);
+        add(&mut self.addresses, addresses(profile), profile);
+        add(&mut self.gateways, gateways(profile), profile);
         for vnic in profile.vnics.values() {
             self.adapters.insert(vnic.id, profile.name.clone());
             self.macs.learn(vnic.mac, vnic.id);
@@ -55,8 +62,11 @@ impl Index {
     }
 
     pub fn forget(&mut self, profile: &Profile) {
-        occupied(profile).for_each(|it| remove(&mut self.occupants, it, &profile.name));
-        policies_in_use(profile).for_each(|it| remove(&mut self.policy_users, it, &profile.name));
+        remove(&mut self.occupants, occupied(profile).cloned(), profile);
+        remove(&mut self.policy_users, policies_in_use(profile).cloned(), profile);
+        remove(&mut self.members, profile.template.clone(), profile);
+        remove(&mut self.addresses, addresses(profile), profile);
+        remove(&mut self.gateways, gateways(profile), profile);
         for vnic in profile.vnics.values() {
             self.adapters.remove(&vnic.id);
             self.macs.forget(vnic.mac);
@@ -69,10 +79,26 @@ impl Index {
     }
 }
 
-fn remove(sets: &mut BTreeMap<Name, BTreeSet<Name>>, key: &Name, profile: &Name) {
-    if sets.get_mut(key).is_some_and(|it| it.remove(profile) && it.is_empty()) {
-        sets.remove(key);
+fn add<K: Ord + Clone>(users: &mut Users<K>, keys: impl IntoIterator<Item = K>, profile: &Profile) {
+    for key in keys {
+        users.entry(key).or_default().insert(profile.name.clone());
     }
+}
+
+fn remove<K: Ord + Clone>(users: &mut Users<K>, keys: impl IntoIterator<Item = K>, profile: &Profile) {
+    for key in keys {
+        if users.get_mut(&key).is_some_and(|names| names.remove(&profile.name).is_some() && names.is_empty()) {
+            users.remove(&key);
+        }
+    }
+}
+
+pub(super) fn addresses(profile: &Profile) -> impl Iterator<Item = IpAddr> {
+    profile.vnics.values().flat_map(|vnic| &vnic.addresses).map(|address| address.ip())
+}
+
+pub(super) fn gateways(profile: &Profile) -> impl Iterator<Item = IpAddr> {
+    profile.vnics.values().flat_map(|vnic| &vnic.settings.routes).filter_map(|route| route.gateway())
 }
 
 fn policies_in_use(profile: &Profile) -> impl Iterator<Item = &Name> {
@@ -87,6 +113,9 @@ pub(super) fn indexed_alike(before: &Profile, after: &Profile) -> bool {
     occupied(before).eq(occupied(after))
         && vnics(before) == vnics(after)
         && vhbas(before) == vhbas(after)
+        && before.template == after.template
+        && addresses(before).eq(addresses(after))
+        && gateways(before).eq(gateways(after))
         && policies_in_use(before).eq(policies_in_use(after))
 }
 

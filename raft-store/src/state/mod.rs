@@ -13,6 +13,7 @@
 //! * A rejection changes nothing, not even the clock: operations work on a draft, which is dropped.
 //! * The same commands in the same order give equal states, also across a snapshot; [`State::hash`] compares them.
 //! * [`State::validate`] states the invariants, and holds after every command.
+//! * A clone shares almost everything with its original, and a change copies only what it touches.
 //! * Everything is bounded; [`limits`] names the bounds.
 
 mod answers;
@@ -47,6 +48,7 @@ mod record;
 mod references;
 mod rejection;
 mod restored;
+mod shared;
 mod sources;
 mod specs;
 mod stored_resource;
@@ -55,9 +57,10 @@ mod tasks;
 mod time;
 mod vocabulary;
 
-use std::collections::BTreeMap;
+use std::net::IpAddr;
 use std::time::Duration;
 
+use imbl::OrdMap;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use twinrail_proto::domain::{
     AccessList, Adapter, AdapterId, ApiToken, Director, FailoverReceipt, KeyId, Lan, MacAddress, Name, Pool, Profile,
@@ -74,8 +77,9 @@ pub use invariants::Violation;
 pub use move_step::MoveStep;
 pub use outcome::{Applied, Audience, Change, Effect, Event, Outcome};
 pub use pool_usage::PoolUsage;
-pub use record::{AuditEntry, Branch, Former, FormerGrace, RequestId, Versioned};
+pub use record::{AuditEntry, Branch, Former, FormerGrace, RequestId, Table, Versioned};
 pub use rejection::{Rejection, RejectionKind, Unfitness};
+pub use shared::Shared;
 pub use sources::Kept;
 pub use specs::{Premise, ProfileSpec, VhbaSpec, VnicSpec};
 pub use task_change::TaskChange;
@@ -89,6 +93,9 @@ const HEED_FORMER_TIMING: UnixMillis = 3_600_000;
 /// Longer than a restart of an agent or the failover of a switch.
 const DEFAULT_SERVER_LOST_AFTER: Duration = Duration::from_secs(10);
 
+/// A change of this many profiles takes a few milliseconds.
+const MANY_PROFILES: usize = 64;
+
 /// The replicated state of one cluster. Only the record is serialised; the index is rebuilt on load.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct State {
@@ -98,7 +105,7 @@ pub struct State {
 
 macro_rules! tables {
     ($($table:ident: $type:ty),*) => {
-        $(pub fn $table(&self) -> &BTreeMap<Name, Versioned<$type>> {
+        $(pub fn $table(&self) -> &Table<$type> {
             &self.record.$table
         })*
     };
@@ -159,16 +166,16 @@ impl State {
 
     /// The audit trail, newest last. The oldest entries are dropped.
     pub fn audit(&self) -> impl DoubleEndedIterator<Item = &AuditEntry> + ExactSizeIterator {
-        self.record.audit.iter()
+        self.record.audit.iter().map(|entry| &**entry)
     }
 
     /// Released MACs, each with the end of its quarantine. Expired entries stay listed until the next accepted command.
-    pub fn quarantined_macs(&self) -> &BTreeMap<MacAddress, UnixMillis> {
+    pub fn quarantined_macs(&self) -> &OrdMap<MacAddress, UnixMillis> {
         &self.record.quarantined_macs
     }
 
     /// See [`Self::quarantined_macs`].
-    pub fn quarantined_wwns(&self) -> &BTreeMap<Wwn, UnixMillis> {
+    pub fn quarantined_wwns(&self) -> &OrdMap<Wwn, UnixMillis> {
         &self.record.quarantined_wwns
     }
 
@@ -217,6 +224,27 @@ impl State {
     /// The profiles whose live move has this server as its target.
     pub fn profiles_prepared_on(&self, server: &Name) -> impl Iterator<Item = &Profile> {
         self.occupants(server).filter(move |it| it.prepared().is_some_and(|it| it.server == *server))
+    }
+
+    /// The profiles that were created from this template.
+    pub fn members_of(&self, template: &Name) -> impl Iterator<Item = &Name> {
+        self.index.members.get(template).into_iter().flatten()
+    }
+
+    /// The profiles that have a route through this gateway, on any LAN.
+    pub fn routing_through(&self, gateway: IpAddr) -> impl Iterator<Item = &Profile> {
+        self.index.gateways.get(&gateway).into_iter().flatten().map(|name| &self.record.profiles[name].value)
+    }
+
+    /// Whether the operation may change so many profiles that it must not run on a thread that renews leases.
+    pub fn is_wide(&self, operation: &Operation) -> bool {
+        match operation {
+            Operation::TakeBack { operation, .. } => self.is_wide(operation),
+            Operation::UpdateTemplate { template, .. } => self.members_of(&template.name).nth(MANY_PROFILES).is_some(),
+            Operation::ApplyBatch(batch) => batch.changes.len() + self.profiles().len() > MANY_PROFILES,
+            Operation::Rename { .. } | Operation::Finalize { .. } => self.profiles().len() > MANY_PROFILES,
+            _ => false,
+        }
     }
 
     fn occupants(&self, server: &Name) -> impl Iterator<Item = &Profile> {

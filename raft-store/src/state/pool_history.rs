@@ -5,6 +5,7 @@ use std::net::IpAddr;
 
 use twinrail_proto::domain::{Name, Profile, Wwn, WwnSource};
 
+use super::Shared;
 use super::draft::Changes;
 use super::identity::Identity;
 use super::limits::MAX_REMEMBERED;
@@ -54,10 +55,12 @@ fn addresses<'a>(profiles: impl Iterator<Item = &'a Profile>) -> BTreeSet<IpAddr
 }
 
 /// Puts the released values last, and returns the oldest ones for which there is no room any more.
-fn append<T: Ord>(order: &mut VecDeque<T>, released: BTreeSet<T>) -> Vec<T> {
-    if !released.is_empty() {
-        order.retain(|value| !released.contains(value));
-        order.extend(released);
+fn append<T: Ord + Clone>(order: &mut Shared<VecDeque<T>>, released: BTreeSet<T>) -> Vec<T> {
+    if released.is_empty() {
+        return Vec::new();
     }
-    order.drain(..order.len().saturating_sub(MAX_REMEMBERED)).collect()
+    order.retain(|value| !released.contains(value));
+    order.extend(released);
+    let excess = order.len().saturating_sub(MAX_REMEMBERED);
+    order.drain(..excess).collect()
 }

@@ -19,8 +19,8 @@ impl State {
 
     /// For a plan that was made from this state, and that puts the `arrivals` on the server.
     pub fn premise_on<'a>(&self, server: &Name, arrivals: impl IntoIterator<Item = &'a Name>) -> Option<Premise> {
-        let mut profiles = self.index.occupants.get(server).cloned().unwrap_or_default();
-        profiles.extend(arrivals.into_iter().cloned());
+        let present = self.index.occupants.get(server).into_iter().flatten().cloned();
+        let profiles = present.chain(arrivals.into_iter().cloned()).collect();
         Some(Premise { server: Some((server.clone(), profiles)), ..self.unchanged_since(self.revision())? })
     }
 
@@ -48,7 +48,7 @@ impl Premise {
         let Some((server, expected)) = &self.server else { return Ok(()) };
         self.check_unmodified::<Server>(draft, server)?;
         match draft.index().occupants.get(server) {
-            Some(profiles) if !profiles.is_subset(expected) => {
+            Some(profiles) if !profiles.iter().all(|profile| expected.contains(profile)) => {
                 Err(Rejection::PlanOutdated { key: Server::key(server) })
             }
             _ => Ok(()),

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
+use imbl::{OrdMap, OrdSet, Vector};
 use serde::{Deserialize, Serialize};
 use twinrail_proto::domain::{
     AccessList, Acknowledgement, AdapterId, CaRotation, ClusterProblem, Director, DirectorId, FailoverReceipt, KeyId,
@@ -9,10 +10,10 @@ use twinrail_proto::domain::{
     Timing, UnixMillis, User, Wwn,
 };
 
-use super::Change;
 use super::bandwidth::{Link, LinkSpeeds};
 use super::cluster_stop::ClusterStop;
 use super::identity::History;
+use super::{Change, Shared};
 
 /// The point at which a recovered or restored cluster diverged from the former cluster.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -75,9 +76,10 @@ pub struct Versioned<T> {
     pub modified_at: UnixMillis,
 }
 
-pub(super) type Table<T> = BTreeMap<Name, Versioned<T>>;
+pub type Table<T> = OrdMap<Name, Shared<Versioned<T>>>;
 
-/// The stored state. A field that an older snapshot lacks gets its default.
+/// The stored state. A field that an older snapshot lacks gets its default. It is cloned for every command, so a field that
+/// can be large is [`Shared`], or a collection of `imbl` if it also changes often.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub(super) struct Record {
@@ -100,9 +102,9 @@ pub(super) struct Record {
     pub templates: Table<Template>,
     pub profiles: Table<Profile>,
     pub failovers: Table<FailoverReceipt>,
-    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    #[serde(skip_serializing_if = "OrdMap::is_empty")]
     pub users: Table<User>,
-    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    #[serde(skip_serializing_if = "OrdMap::is_empty")]
     pub access_lists: Table<AccessList>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub ca_rotation: Option<CaRotation>,
@@ -113,14 +115,14 @@ pub(super) struct Record {
     #[serde(skip_serializing_if = "VecDeque::is_empty")]
     pub spent_tokens: VecDeque<u64>,
     /// Released identities and when each may be used again.
-    pub quarantined_macs: BTreeMap<MacAddress, UnixMillis>,
-    pub quarantined_wwns: BTreeMap<Wwn, UnixMillis>,
+    pub quarantined_macs: OrdMap<MacAddress, UnixMillis>,
+    pub quarantined_wwns: OrdMap<Wwn, UnixMillis>,
     /// The previous owners of quarantined identities, as far as this director recorded them. Used only for a leader's
     /// proposals.
-    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
-    pub former_macs: BTreeMap<MacAddress, Former>,
-    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
-    pub former_wwns: BTreeMap<Wwn, Former>,
+    #[serde(skip_serializing_if = "OrdMap::is_empty")]
+    pub former_macs: OrdMap<MacAddress, Former>,
+    #[serde(skip_serializing_if = "OrdMap::is_empty")]
+    pub former_wwns: OrdMap<Wwn, Former>,
     #[serde(skip_serializing_if = "History::is_empty")]
     pub history: History,
     /// If `None`, each machine uses its configuration file.
@@ -140,24 +142,24 @@ pub(super) struct Record {
     pub told_ahead: u64,
     /// After a restore or recovery: the servers that have not reported their profiles yet.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
-    pub awaited_servers: BTreeSet<Name>,
+    pub awaited_servers: Shared<BTreeSet<Name>>,
     #[serde(skip_serializing_if = "QosRecord::is_empty")]
-    pub qos: QosRecord,
+    pub qos: Shared<QosRecord>,
     #[serde(skip_serializing_if = "GraceRecord::is_empty")]
     pub grace: GraceRecord,
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
-    pub problems: BTreeMap<Name, ClusterProblem>,
+    pub problems: Shared<BTreeMap<Name, ClusterProblem>>,
     /// By the name of a stored problem.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
-    pub acknowledgements: BTreeMap<Name, Acknowledgement>,
+    pub acknowledgements: Shared<BTreeMap<Name, Acknowledgement>>,
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
-    pub tasks: BTreeMap<Revision, Task>,
+    pub tasks: Shared<BTreeMap<Revision, Task>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub stop: Option<ClusterStop>,
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
-    pub sources: BTreeMap<String, Source>,
-    pub answers: BTreeMap<Revision, Answer>,
-    pub audit: VecDeque<AuditEntry>,
+    pub sources: Shared<BTreeMap<String, Source>>,
+    pub answers: OrdMap<Revision, Shared<Answer>>,
+    pub audit: Vector<Shared<AuditEntry>>,
 }
 
 /// A cluster file, or another source of batches.
@@ -166,7 +168,7 @@ pub(super) struct Source {
     /// When it was last applied.
     pub revision: Revision,
     /// All that it has listed, and that still exist.
-    pub resources: BTreeSet<ResourceKey>,
+    pub resources: OrdSet<ResourceKey>,
 }
 
 /// The stored QoS data. It is not part of any resource, so it changes no etag and causes no event.

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 
+use imbl::OrdMap;
 use twinrail_proto::domain::{MacAddress, Name, PoolRanges, UnixMillis, Wwn};
 
 use super::draft::Draft;
@@ -79,7 +80,7 @@ impl Draft<'_> {
 }
 
 /// The identities in `held` that no adapter has and that have no recorded previous owner.
-fn unknown<I: Identity>(ledger: &Ledger, former: &BTreeMap<I, Former>, held: &[(I, Former)]) -> Vec<(I, Former)> {
+fn unknown<I: Identity>(ledger: &Ledger, former: &OrdMap<I, Former>, held: &[(I, Former)]) -> Vec<(I, Former)> {
     let known = |it: &I| ledger.holders.contains_key(&it.number()) || former.contains_key(it);
     held.iter().filter(|(it, _)| !known(it)).cloned().collect()
 }
@@ -87,7 +88,7 @@ fn unknown<I: Identity>(ledger: &Ledger, former: &BTreeMap<I, Former>, held: &[(
 /// Adds the end of its quarantine to each identity. An identity that is already quarantined keeps its present end.
 fn each_until<I: Identity>(
     identities: Vec<(I, Former)>,
-    quarantine: &BTreeMap<I, UnixMillis>,
+    quarantine: &OrdMap<I, UnixMillis>,
     now: UnixMillis,
 ) -> BTreeMap<I, (UnixMillis, Former)> {
     let until = |it: &I| quarantine.get(it).copied().filter(|until| *until > now).unwrap_or(now.saturating_add(REST));
@@ -103,7 +104,7 @@ fn take<I: Identity>(drawing: &mut Drawing<'_, I>, ranges: &[(I, I)], taken: &mu
 }
 
 /// Extends the existing quarantines to `until`, because their identities may have been reclaimed after the backup.
-fn rest_longer<I: Identity>(quarantine: &mut BTreeMap<I, UnixMillis>, ledger: &mut Ledger, until: UnixMillis) {
+fn rest_longer<I: Identity>(quarantine: &mut OrdMap<I, UnixMillis>, ledger: &mut Ledger, until: UnixMillis) {
     for (identity, end) in quarantine.iter_mut().filter(|(_, end)| **end < until) {
         ledger.wake(*identity, *end);
         ledger.rest(*identity, until);
@@ -111,7 +112,7 @@ fn rest_longer<I: Identity>(quarantine: &mut BTreeMap<I, UnixMillis>, ledger: &m
     }
 }
 
-fn rest<I: Identity>(quarantine: &mut BTreeMap<I, UnixMillis>, ledger: &mut Ledger, next: Vec<I>, until: UnixMillis) {
+fn rest<I: Identity>(quarantine: &mut OrdMap<I, UnixMillis>, ledger: &mut Ledger, next: Vec<I>, until: UnixMillis) {
     let room = MAX_QUARANTINED.saturating_sub(quarantine.len());
     for identity in next.into_iter().take(room) {
         quarantine.insert(identity, until);

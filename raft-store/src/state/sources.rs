@@ -71,7 +71,9 @@ impl State {
         for event in events.iter().filter(|event| event.change == Change::Deleted) {
             sources.values_mut().for_each(|source| _ = source.resources.remove(&event.key));
         }
-        sources.retain(|_, source| !source.resources.is_empty());
+        if sources.values().any(|source| source.resources.is_empty()) {
+            sources.retain(|_, source| !source.resources.is_empty());
+        }
         if sources.len() > MAX_SOURCES {
             // A source that is named after its path gets a new name on each machine that applies it.
             let rank = |(name, source): &(&String, &Source)| (Name::new(name.as_str()).is_ok(), source.revision);
@@ -91,7 +93,8 @@ impl State {
         self.dropped(batch).filter(|key| batch.prune.is_some() && self.other_source(batch, key).is_some())
     }
 
-    fn other_source(&self, batch: &Batch, key: &ResourceKey) -> Option<&String> {
+    /// Another source that has listed the resource.
+    pub fn other_source(&self, batch: &Batch, key: &ResourceKey) -> Option<&String> {
         let mut others = self.record.sources.iter().filter(|(name, _)| **name != batch.source);
         others.find(|(_, source)| source.resources.contains(key)).map(|(name, _)| name)
     }

@@ -167,7 +167,7 @@ impl State {
         match change {
             TaskChange::BeginEvacuation { server, to: _, parts } | TaskChange::BeginRefill { server, parts } => {
                 let Some((id, _)) = self.unfinished_task_of(Some((ResourceKind::Server, server))) else { return };
-                for (part, task) in &mut self.record.tasks {
+                for (part, task) in self.record.tasks.iter_mut() {
                     if parts.contains(part) {
                         task.parent = Some(id);
                     } else if task.dismissed {

@@ -1,8 +1,7 @@
 //! Correction of the state's time. This time normally never goes back, so that quarantines last long enough. If a
 //! leader's clock was years ahead, quarantines would not end for years without a correction.
 
-use std::collections::BTreeMap;
-
+use imbl::OrdMap;
 use twinrail_proto::domain::UnixMillis;
 
 use super::State;
@@ -27,13 +26,13 @@ impl State {
     }
 
     fn no_later_than<T: StoredResource>(&mut self, now: UnixMillis) {
-        for versioned in T::table_mut(&mut self.record).values_mut() {
+        for (_, versioned) in T::table_mut(&mut self.record) {
             versioned.created_at = versioned.created_at.min(now);
             versioned.modified_at = versioned.modified_at.min(now);
         }
     }
 }
 
-fn nearer<I: Ord>(quarantine: &mut BTreeMap<I, UnixMillis>, now: UnixMillis, ahead: UnixMillis) {
-    quarantine.values_mut().for_each(|until| *until = until.saturating_sub(ahead).max(now));
+fn nearer<I: Ord + Clone>(quarantine: &mut OrdMap<I, UnixMillis>, now: UnixMillis, ahead: UnixMillis) {
+    quarantine.iter_mut().for_each(|(_, until)| *until = until.saturating_sub(ahead).max(now));
 }

@@ -45,7 +45,7 @@ pub use backup::{Backup, BackupError, Restored};
 pub use counters::{Counters, CountersView};
 pub use disk::durable::disk_used;
 pub use error::StoreError;
-pub use feed::{Compacted, HISTORY_REVISIONS, Notice, RevisionEvents, SUBSCRIBER_LAG};
+pub use feed::{Compacted, HISTORY_REVISIONS, RevisionEvents, Subscription};
 pub use identity::Identity;
 pub use log_store::{LogReader, LogStore, REPLICATION_BYTES};
 pub use log_view::{CACHE_BYTES, CACHE_ENTRIES};

@@ -52,7 +52,7 @@ pub fn replay(disk: &dyn Disk, machine: &StateMachine, last: u64) -> Result<(), 
         for (key, framed) in portion {
             let entry: Entry = record::unseal("a log entry", &key, &framed, disk.location())?;
             // A rejection is an answer like any other.
-            let _ = machine.apply_entry(Audience::Nobody, entry)?;
+            let _ = machine.apply_entry(Audience::Nobody, &entry)?;
         }
     }
 }

@@ -1,33 +1,38 @@
 //! The replicated state behind openraft: it applies committed entries in order, and produces responses, events and
 //! snapshots.
 //!
+//! Each entry is applied to a copy, which then replaces the published version. So a reader never waits for an apply, and an
+//! apply never waits for a reader.
+//!
 //! The state is in memory. After a restart it is that of the newest snapshot, and openraft applies the committed
 //! entries after it again. A rejection is an ordinary response: every director gives the same one.
 
+use std::borrow::Cow;
 use std::io;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use futures::{Stream, StreamExt};
 use openraft::entry::RaftEntry;
 use openraft::storage::{EntryResponder, RaftStateMachine};
 use openraft::{EntryPayload, LogIdOptionExt, OptionalSend, RaftSnapshotBuilder};
-use parking_lot::{MappedRwLockReadGuard, RwLock, RwLockReadGuard, RwLockUpgradableReadGuard};
-use tokio::sync::{broadcast, watch};
+use parking_lot::RwLock;
+use tokio::sync::watch;
 use twinrail_proto::domain::Revision;
 
-use super::feed::{Feed, Resumed};
+use super::feed::{Feed, Subscription};
 use super::snapshot::{self, Image, Snapshots};
-use super::{Checks, Compacted, Notice, StoreError, Workers};
-use crate::state::{Applied, Audience, Operation, Outcome, State};
+use super::{Checks, Compacted, StoreError, Workers};
+use crate::state::{Applied, Audience, Command, Outcome, Shared, State};
 use crate::types::{Entry, LogId, Snapshot, SnapshotMeta, StoredMembership, TypeConfig};
 
 /// The state, and how far the log is in it.
 #[derive(Clone, Default)]
 pub(super) struct Machine {
-    pub state: State,
+    pub state: Shared<State>,
     pub last_applied: Option<LogId>,
-    pub membership: StoredMembership,
+    pub membership: Shared<StoredMembership>,
 }
 
 impl Machine {
@@ -36,24 +41,23 @@ impl Machine {
     }
 
     pub fn meta(&self) -> SnapshotMeta {
-        SnapshotMeta { last_log_id: self.last_applied, last_membership: self.membership.clone() }
+        SnapshotMeta { last_log_id: self.last_applied, last_membership: StoredMembership::clone(&self.membership) }
     }
 }
 
 impl From<Image> for Machine {
     fn from(Image { meta, state }: Image) -> Self {
-        Self { state, last_applied: meta.last_log_id, membership: meta.last_membership }
+        Self { state: state.into(), last_applied: meta.last_log_id, membership: meta.last_membership.into() }
     }
 }
 
-/// An entry of this many bytes can take longer than a heartbeat, so it is not applied on a thread of the runtime.
+/// An entry of this many bytes can take longer than a heartbeat.
 const LARGE_ENTRY: usize = 64 << 10;
 
 /// openraft's handle: the only one that changes the state.
 #[derive(Clone)]
 pub struct StateMachine {
-    machine: Arc<RwLock<Machine>>,
-    feed: Arc<Feed>,
+    view: StateView,
     snapshots: Arc<Snapshots>,
     checks: Checks,
     workers: Workers,
@@ -62,8 +66,10 @@ pub struct StateMachine {
 /// Everybody else's handle.
 #[derive(Clone)]
 pub struct StateView {
+    /// Locked only to copy or replace its pointers.
     machine: Arc<RwLock<Machine>>,
     feed: Arc<Feed>,
+    applied_bytes: Arc<AtomicU64>,
 }
 
 impl StateView {
@@ -71,9 +77,19 @@ impl StateView {
         self.machine.read().clone()
     }
 
-    /// The state as it is now, locked against changes: keep it short, and never across an `await`.
-    pub fn read(&self) -> MappedRwLockReadGuard<'_, State> {
-        RwLockReadGuard::map(self.machine.read(), |machine| &machine.state)
+    /// The version of the state that is current now. Later commands do not change it.
+    pub fn read(&self) -> Shared<State> {
+        self.machine.read().state.clone()
+    }
+
+    /// The former version is freed after the lock is released.
+    fn replace(&self, machine: Machine) {
+        let _former = std::mem::replace(&mut *self.machine.write(), machine);
+    }
+
+    /// The size of all commands that this process has applied.
+    pub fn applied_bytes(&self) -> u64 {
+        self.applied_bytes.load(Ordering::Relaxed)
     }
 
     /// How many directors vote, as of what was applied.
@@ -86,13 +102,13 @@ impl StateView {
         self.feed.applied()
     }
 
-    /// From now on. A receiver that lags behind goes on with [`Self::resume`].
-    pub fn subscribe(&self) -> broadcast::Receiver<Notice> {
+    /// The changes from now on.
+    pub fn subscribe(&self) -> Subscription {
         self.feed.subscribe()
     }
 
-    /// Everything that changed after a revision, and a subscription that goes on from there.
-    pub fn resume(&self, after: Revision) -> Result<Resumed, Compacted> {
+    /// The changes after a revision.
+    pub fn resume(&self, after: Revision) -> Result<Subscription, Compacted> {
         self.feed.resume(after)
     }
 }
@@ -101,48 +117,70 @@ impl StateMachine {
     pub(super) fn new(image: Option<Image>, snapshots: Arc<Snapshots>, checks: Checks, workers: Workers) -> Self {
         let machine = image.map(Machine::from).unwrap_or_default();
         let feed = Arc::new(Feed::new(machine.revision()));
-        Self { machine: Arc::new(RwLock::new(machine)), feed, snapshots, checks, workers }
+        let view = StateView { machine: Arc::new(RwLock::new(machine)), feed, applied_bytes: Arc::default() };
+        Self { view, snapshots, checks, workers }
     }
 
     pub fn view(&self) -> StateView {
-        StateView { machine: self.machine.clone(), feed: self.feed.clone() }
+        self.view.clone()
     }
 
     pub(super) fn last_applied(&self) -> Option<LogId> {
-        self.machine.read().last_applied
+        self.view.machine.read().last_applied
     }
 
-    pub(super) fn apply_entry(&self, audience: Audience, entry: Entry) -> Result<Outcome, StoreError> {
+    pub(super) fn apply_entry(&self, audience: Audience, entry: &Entry) -> Result<Outcome, StoreError> {
+        self.apply_command(audience, entry, command_of(entry)?.as_deref())
+    }
+
+    /// An entry that may take longer than a heartbeat is not applied on a thread of the runtime.
+    async fn apply_anywhere(&self, audience: Audience, entry: Entry) -> Result<Outcome, StoreError> {
+        if size_of_command(&entry) < LARGE_ENTRY {
+            let command = command_of(&entry)?;
+            if !command.as_ref().is_some_and(|command| self.view.read().is_wide(&command.operation)) {
+                return self.apply_command(audience, &entry, command.as_deref());
+            }
+        }
+        let machine = self.clone();
+        self.workers.run(move || machine.apply_entry(audience, &entry)).await
+    }
+
+    fn apply_command(
+        &self,
+        audience: Audience,
+        entry: &Entry,
+        command: Option<&Command>,
+    ) -> Result<Outcome, StoreError> {
         let log_id = entry.log_id();
         let revision = Revision(log_id.index());
-        let command = match &entry.payload {
-            EntryPayload::Normal(proposal) => {
-                Some(proposal.command().map_err(|source| StoreError::Unreadable { revision, source })?)
-            }
-            EntryPayload::Blank | EntryPayload::Membership(_) => None,
-        };
-        // Readers, and with them the renewal of leases, continue while the command is worked out.
-        let machine = self.machine.upgradable_read();
-        let decision = command.as_ref().filter(|command| command.operation != Operation::CorrectTime);
-        let decision = decision.map(|command| machine.state.decide(audience, revision, command));
-        let mut machine = RwLockUpgradableReadGuard::upgrade(machine);
-        let outcome = match (&command, decision) {
-            (Some(command), Some(decision)) => decision.map(|made| machine.state.install(audience, command, made)),
-            (Some(command), None) => machine.state.apply_for(audience, revision, command),
-            (None, _) => Ok(Applied { revision, ..Applied::default() }),
+        let mut machine = self.view.copy();
+        let outcome = match command {
+            Some(command) => machine.state.apply_for(audience, revision, command),
+            None => Ok(Applied { revision, ..Applied::default() }),
         };
         if let EntryPayload::Membership(membership) = &entry.payload {
-            machine.membership = StoredMembership::new(Some(log_id), membership.clone());
+            machine.membership = StoredMembership::new(Some(log_id), membership.clone()).into();
         }
         machine.last_applied = Some(log_id);
         if self.checks == Checks::EveryApply {
             check(revision, &machine.state)?;
         }
-        drop(machine);
+        self.view.replace(machine);
+        self.view.applied_bytes.fetch_add(size_of_command(entry) as u64, Ordering::Relaxed);
         let changed = outcome.as_ref().ok().filter(|applied| !applied.replayed);
-        self.feed.publish(revision, changed.map(|applied| applied.events.clone()).unwrap_or_default());
+        self.view.feed.publish(revision, changed.map(|applied| applied.events.clone()).unwrap_or_default());
         Ok(outcome)
     }
+}
+
+fn command_of(entry: &Entry) -> Result<Option<Cow<'_, Command>>, StoreError> {
+    let EntryPayload::Normal(proposal) = &entry.payload else { return Ok(None) };
+    let revision = Revision(entry.log_id().index());
+    proposal.command().map(Some).map_err(|source| StoreError::Unreadable { revision, source })
+}
+
+fn size_of_command(entry: &Entry) -> usize {
+    if let EntryPayload::Normal(proposal) = &entry.payload { proposal.encoded_len() } else { 0 }
 }
 
 fn check(revision: Revision, state: &State) -> Result<(), StoreError> {
@@ -157,8 +195,8 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
     type SnapshotBuilder = SnapshotBuilder;
 
     async fn applied_state(&mut self) -> io::Result<(Option<LogId>, StoredMembership)> {
-        let machine = self.machine.read();
-        Ok((machine.last_applied, machine.membership.clone()))
+        let meta = self.view.copy().meta();
+        Ok((meta.last_log_id, meta.last_membership))
     }
 
     async fn apply<Strm>(&mut self, mut entries: Strm) -> io::Result<()>
@@ -168,13 +206,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
         while let Some(item) = entries.next().await {
             let (entry, responder) = item?;
             let audience = if responder.is_some() { Audience::People } else { Audience::Nobody };
-            let outcome = match &entry.payload {
-                EntryPayload::Normal(proposal) if proposal.encoded_len() >= LARGE_ENTRY => {
-                    let machine = self.clone();
-                    self.workers.run(move || machine.apply_entry(audience, entry)).await?
-                }
-                _ => self.apply_entry(audience, entry)?,
-            };
+            let outcome = self.apply_anywhere(audience, entry).await?;
             if let Some(responder) = responder {
                 responder.send(outcome);
             }
@@ -183,7 +215,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
     }
 
     async fn get_snapshot_builder(&mut self) -> SnapshotBuilder {
-        let machine = self.machine.read().clone();
+        let machine = self.view.copy();
         SnapshotBuilder { machine: Some(machine), snapshots: self.snapshots.clone(), workers: self.workers.clone() }
     }
 
@@ -200,8 +232,8 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
         };
         let installed = self.workers.run(install).await?;
         let revision = installed.revision();
-        *self.machine.write() = installed;
-        self.feed.restored(revision);
+        self.view.replace(installed);
+        self.view.feed.restored(revision);
         Ok(())
     }
 

@@ -1,7 +1,7 @@
 //! Tests that reach every limit of the state: the rejection names the limit, or the oldest entry is dropped.
 
 use super::state_support::{CLUSTER, Cluster};
-use twinrail_proto::domain::Revision;
+use twinrail_proto::domain::{Name, Revision};
 use twinrail_raft_store::state::limits::*;
 use twinrail_raft_store::state::{Rejection, State};
 
@@ -87,7 +87,7 @@ fn adapter_ids_are_never_given_twice_even_at_their_end() {
     crowd.state = serde_json::from_value(json).unwrap();
     crowd.tell_unchecked("profile p vnic:a=prod,many").unwrap();
     assert_eq!(crowd.tell_unchecked("vnic p/b prod,many").unwrap_err().reason(), "LIMIT_REACHED");
-    assert_eq!(crowd.state.profiles()[&"p".parse().unwrap()].value.vnics.len(), 1);
+    assert_eq!(crowd.state.profiles()[&Name::new("p").unwrap()].value.vnics.len(), 1);
 }
 
 #[test]

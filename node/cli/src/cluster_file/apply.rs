@@ -6,7 +6,8 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use prost::Message;
-use tonic::Code;
+use tonic::{Code, Status};
+use tonic_types::StatusExt;
 use twinrail_proto::domain::Name;
 use twinrail_proto::grpc::{MAX_CONFIGURATION, v1};
 
@@ -53,7 +54,7 @@ impl Apply {
         let mut attempts = 1;
         let report = loop {
             match self.attempt(session, file.clone(), &shown).await {
-                Err(Failure::Refused(status)) if status.code() == Code::Aborted && attempts < ATTEMPTS => attempts += 1,
+                Err(Failure::Refused(status)) if is_outdated(&status) && attempts < ATTEMPTS => attempts += 1,
                 result => break result?,
             }
         };
@@ -62,7 +63,7 @@ impl Apply {
         if self.exit_code && report.has_differed() { Err(Failure::Differed) } else { Ok(()) }
     }
 
-    /// Fails with ABORTED if a resource that it would change has been modified since it was read.
+    /// Fails as [outdated](is_outdated) if a resource that it would change has been modified since it was read.
     async fn attempt(&self, session: &Session, mut file: ClusterFile, shown: &str) -> Result<Report, Failure> {
         let present = Present::read(session, false).await?;
         give_ports(&mut file, &present);
@@ -115,7 +116,7 @@ impl Apply {
         };
         let problem = match message.encoded_len() {
             _ if self.prune && message.listed.is_empty() => {
-                "the file is empty, so --prune would delete everything".into()
+                "the file is empty, so --prune would delete everything that it has listed".into()
             }
             size if size > MAX_CONFIGURATION => format!("its changes exceed {} MiB; split it", MAX_CONFIGURATION >> 20),
             _ => return Ok(Request { message, resources, file: shown }),
@@ -208,7 +209,7 @@ impl Request<'_> {
         let message = v1::ApplyConfigurationRequest { validate_only, ..self.message.clone() };
         match session.configuration().apply_configuration(session.ask(message)).await {
             Ok(response) => Ok(response.into_inner()),
-            Err(status) if status.code() == Code::Aborted => Err(status.into()),
+            Err(status) if is_outdated(&status) => Err(status.into()),
             Err(status) if is_refusal(status.code()) => {
                 Err(wrong(self.file, problems_of(&status).iter().map(|problem| self.locate(problem)).collect()))
             }
@@ -229,6 +230,12 @@ impl Request<'_> {
         };
         located().unwrap_or_else(|| problem.to_owned())
     }
+}
+
+/// The plan creates only resources that did not exist when it was made.
+fn is_outdated(status: &Status) -> bool {
+    status.code() == Code::Aborted
+        || status.get_details_error_info().is_some_and(|info| info.reason == "RESOURCE_EXISTS")
 }
 
 /// Whether a call that has ended with this code has certainly changed nothing.

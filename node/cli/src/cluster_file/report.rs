@@ -14,6 +14,8 @@ use crate::output::{print_json, say};
 use crate::session::Session;
 use crate::text::NOTHING;
 
+const MAX_KEPT_NAMED: usize = 20;
+
 pub struct Report {
     steps: Vec<Step>,
     plan: v1::Outcome,
@@ -47,7 +49,7 @@ impl Report {
             return print_json(&self.items().into());
         }
         self.steps.iter().for_each(|step| say(lines(step)));
-        self.kept.iter().for_each(|kept| say(format_args!("kept       {}: {}", step_name(&kept.name), cause(kept))));
+        kept_lines(&self.kept).iter().for_each(say);
         let impact = describe(&self.plan, usize::MAX);
         if session.dry_run() && !impact.is_empty() {
             say(format_args!("\n{impact}"));
@@ -103,6 +105,20 @@ fn word(change: Change) -> &'static str {
         Change::Unchanged => "unchanged",
         Change::Deleted => "deleted",
     }
+}
+
+/// Another team's file may have thousands of resources, which would hide the deletions.
+fn kept_lines(kept: &[v1::KeptResource]) -> Vec<String> {
+    let mut by_cause: BTreeMap<String, Vec<String>> = BTreeMap::new();
+    kept.iter().for_each(|kept| by_cause.entry(cause(kept)).or_default().push(step_name(&kept.name)));
+    let mut lines = Vec::new();
+    for (cause, names) in by_cause {
+        lines.extend(names.iter().take(MAX_KEPT_NAMED).map(|name| format!("kept       {name}: {cause}")));
+        if let Some(more) = names.len().checked_sub(MAX_KEPT_NAMED).filter(|more| *more > 0) {
+            lines.push(format!("           and {more} more for the same reason; --output json lists all"));
+        }
+    }
+    lines
 }
 
 fn cause(kept: &v1::KeptResource) -> String {

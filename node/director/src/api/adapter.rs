@@ -11,7 +11,7 @@ use twinrail_proto::grpc::convert::{
     write_vnic,
 };
 use twinrail_proto::grpc::v1;
-use twinrail_raft_store::state::{Operation, State, Versioned, VhbaSpec, VnicSpec};
+use twinrail_raft_store::state::{Operation, Shared, State, Versioned, VhbaSpec, VnicSpec};
 
 use super::call::{ChangeHead, Head};
 use super::input::{read_vhba, read_vnic};
@@ -167,9 +167,10 @@ impl Api {
         }
         let profiles = state.profiles().values().filter(|it| only.as_ref().is_none_or(|only| *only == it.value.name));
         let all = profiles.flat_map(|it| T::of(&it.value).iter().map(move |(name, adapter)| (it, name, adapter)));
-        let cursor =
-            |(profile, name, _): &(&Versioned<Profile>, &Name, &T)| Cursor(profile.value.name.clone(), (*name).clone());
-        let write = |(profile, _, adapter): (&Versioned<Profile>, &Name, &T)| {
+        let cursor = |(profile, name, _): &(&Shared<Versioned<Profile>>, &Name, &T)| {
+            Cursor(profile.value.name.clone(), (*name).clone())
+        };
+        let write = |(profile, _, adapter): (&Shared<Versioned<Profile>>, &Name, &T)| {
             self.show(&state, &profile.value, adapter, profile.modified)
         };
         Ok((pager.cut(all, cursor, write), state.revision().0))

@@ -16,7 +16,7 @@ use twinrail_proto::grpc::v1::{self, ConfigurationChange};
 use twinrail_raft_store::state::{Operation, State};
 
 use super::adapter::{AdapterResource, Address, read_address, read_new_address};
-use super::defaults::{Defaults, restart_in_copies};
+use super::defaults::{Defaults, check_adapter_count, restart_in_copies};
 use super::input::{Creation, read_creation, read_target};
 use super::permissions::{roles_for_allowed_pool, roles_of};
 use super::resource::{UpdatableResource, WritableResource, checked, stamp};
@@ -149,16 +149,17 @@ impl Converter<'_> {
         self.operations.push(operation);
     }
 
-    fn completed<M: Any + Default>(&self, message: Option<M>) -> M {
+    fn completed<M: Any + Default>(&self, message: Option<M>) -> Result<M, Status> {
         let mut message = message.unwrap_or_default();
+        check_adapter_count(&message)?;
         if Defaults::are_needed(&message) {
             self.defaults.get_or_init(|| Defaults::of(self.state, &self.operations)).complete(&mut message);
         }
-        message
+        Ok(message)
     }
 
     fn create<T: WritableResource>(&mut self, id: &str, message: Option<T::Message>) -> Result<(), Status> {
-        let mut message = self.completed(message);
+        let mut message = self.completed(message)?;
         restart_in_copies(&mut message);
         let spec = checked(|problems| {
             let name = parse_name(id, &Path::Root(T::ID_FIELD), problems)?;
@@ -174,7 +175,7 @@ impl Converter<'_> {
         sent: Option<T::Message>,
         mask: Option<FieldMask>,
     ) -> Result<(), Status> {
-        let (name, update) = Update::of_resource::<T>(self.completed(sent), mask.as_ref())?;
+        let (name, update) = Update::of_resource::<T>(self.completed(sent)?, mask.as_ref())?;
         let message = match T::table(self.state).get(&name) {
             Some(stored) => update.applied_to(&stored.value.write(stamp(stored)))?,
             None => update.sent().clone(),
@@ -185,7 +186,7 @@ impl Converter<'_> {
     }
 
     fn create_profile(&mut self, mut request: v1::CreateProfileRequest) -> Result<(), Status> {
-        request.profile = Some(self.completed(request.profile));
+        request.profile = Some(self.completed(request.profile)?);
         let Creation { name, server, mut spec, omits_on_failure } = read_creation(request)?;
         let sets_on_failure = |template: &Name| {
             let stored = || self.state.templates().get(template).is_some_and(|stored| stored.value.sets_on_failure());
@@ -207,7 +208,7 @@ impl Converter<'_> {
         address: (&str, &str, &str),
         message: Option<T::Message>,
     ) -> Result<(), Status> {
-        let message = self.completed(message);
+        let message = self.completed(message)?;
         let (address, spec) = checked(|problems| {
             let address = read_new_address::<T>(address, problems);
             address.zip(T::read(message, &Path::Root(T::FIELD), problems))

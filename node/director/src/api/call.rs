@@ -106,7 +106,7 @@ impl Head {
 
 impl Api {
     /// The state, as new as the caller wants it. To be used before the next await.
-    pub(crate) async fn read(&self, head: &Head, stale_ok: bool) -> Result<StateRef<'_>, Status> {
+    pub(crate) async fn read(&self, head: &Head, stale_ok: bool) -> Result<StateRef, Status> {
         let state = self.cluster.read(stale_ok, head.deadline).await.map_err(status::of_call)?;
         let denial = head.permit.as_ref().and_then(|it| it.check(&state).err());
         denial.map_or(Ok(state), |it| Err(status::denied(it.to_string())))

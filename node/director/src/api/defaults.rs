@@ -4,13 +4,14 @@
 use std::any::Any;
 
 use tonic::Status;
-use twinrail_proto::domain::{Name, OnFailure, PoolRanges, ResourceKind};
+use twinrail_proto::domain::{MAX_ADAPTERS_PER_PROFILE, Name, OnFailure, PoolRanges, ResourceKind};
 use twinrail_proto::grpc::convert::reference;
 use twinrail_proto::grpc::v1::{self, vhba::WwnSource, vnic::MacSource};
-use twinrail_raft_store::state::{Operation, ProfileSpec, State};
+use twinrail_raft_store::state::{Operation, ProfileSpec, Rejection, State};
 
-use super::Api;
 use super::call::Head;
+use super::{Api, status};
+use crate::raft::calls::CallError;
 
 /// Resource names. Each is empty unless the cluster has exactly one resource of its kind.
 pub(super) struct Defaults {
@@ -24,6 +25,7 @@ impl Api {
     /// Completes a profile, a template or an adapter, and leaves other messages alone.
     pub(super) async fn with_defaults<M: Any + Default>(&self, head: &Head, message: Option<M>) -> Result<M, Status> {
         let mut message = message.unwrap_or_default();
+        check_adapter_count(&message)?;
         // A complete request needs no read with the quorum.
         if Defaults::are_needed(&message) {
             Defaults::of(&*self.read(head, false).await?, &[]).complete(&mut message);
@@ -45,6 +47,16 @@ impl Api {
         }
         Ok(())
     }
+}
+
+/// Runs before the defaults and the conversion, each of which multiplies the size of a request.
+pub(super) fn check_adapter_count(message: &dyn Any) -> Result<(), Status> {
+    let of_profile = message.downcast_ref::<v1::Profile>().map(|it| ("profile", it.vnics.len() + it.vhbas.len()));
+    let of_template = message.downcast_ref::<v1::Template>().map(|it| ("template", it.vnics.len() + it.vhbas.len()));
+    let limit = MAX_ADAPTERS_PER_PROFILE;
+    let Some((noun, _)) = of_profile.or(of_template).filter(|(_, count)| *count > limit) else { return Ok(()) };
+    let rejection = Rejection::LimitReached { field: None, what: format!("adapters of a {noun}"), limit };
+    Err(status::of_call(CallError::Rejected(rejection)))
 }
 
 /// For a new template. An updating one leaves the choice to each profile, which could not change what it sets.

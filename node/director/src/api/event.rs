@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use prost::Message;
 use tokio::time::Instant;
 use twinrail_proto::domain::{Resource, Revision};
 use twinrail_proto::grpc::convert::{
@@ -12,6 +13,7 @@ use twinrail_proto::grpc::v1;
 use twinrail_raft_store::state::Event;
 
 use super::call::change_type;
+use super::page::MAX_PAGE_BYTES;
 
 /// An idle watcher gets a progress report at this interval: often enough that its resume revision is not compacted, and
 /// that it notices a director that is gone.
@@ -51,16 +53,28 @@ impl Filter {
         self.tell(v1::watch_response::Content::Progress(progress), now)
     }
 
-    /// The message about the changes of one revision, if there is anything to tell.
-    pub fn pass(&mut self, revision: Revision, events: &[Event], now: Instant) -> Option<v1::WatchResponse> {
-        self.seen = revision;
+    /// The messages about the changes of one revision. A client that resumes between them gets all of them again.
+    pub fn pass(&mut self, revision: Revision, events: &[Event], now: Instant) -> Vec<v1::WatchResponse> {
         self.cut_off = false;
-        let events: Vec<v1::Event> =
+        let wanted: Vec<v1::Event> =
             events.iter().filter(|event| self.wants(event)).map(|event| write_event(revision, event)).collect();
-        if !events.is_empty() {
-            return Some(self.tell(v1::watch_response::Content::Changes(v1::watch_response::Changes { events }), now));
+        let (mut messages, mut part, mut bytes) = (Vec::new(), Vec::new(), 0);
+        let changes = |events| v1::watch_response::Content::Changes(v1::watch_response::Changes { events });
+        for event in wanted {
+            if bytes > MAX_PAGE_BYTES {
+                messages.push(self.tell(changes(std::mem::take(&mut part)), now));
+                bytes = 0;
+            }
+            bytes += event.encoded_len();
+            part.push(event);
         }
-        (now >= self.due()).then(|| self.progress(now))
+        self.seen = revision;
+        if !part.is_empty() {
+            messages.push(self.tell(changes(part), now));
+        } else if now >= self.due() {
+            messages.push(self.progress(now));
+        }
+        messages
     }
 
     fn tell(&mut self, content: v1::watch_response::Content, now: Instant) -> v1::WatchResponse {
@@ -154,7 +168,7 @@ mod tests {
     fn an_event_carries_the_resource_and_its_stamp() {
         let mut filter = Filter::new(Vec::new(), Revision(8), Instant::now());
         let response =
-            filter.pass(Revision(9), &[lan("prod"), event(ResourceKind::Server, "s1", None)], Instant::now());
+            filter.pass(Revision(9), &[lan("prod"), event(ResourceKind::Server, "s1", None)], Instant::now()).pop();
         insta::assert_debug_snapshot!(response);
     }
 
@@ -163,11 +177,9 @@ mod tests {
         let now = Instant::now();
         let events = [lan("prod"), lan("test"), event(ResourceKind::Profile, "web-1", None)];
         let pass = |prefixes: &[&str]| {
-            Filter::new(prefixes.iter().map(|it| it.to_string()).collect(), Revision(8), now).pass(
-                Revision(9),
-                &events,
-                now,
-            )
+            Filter::new(prefixes.iter().map(|it| it.to_string()).collect(), Revision(8), now)
+                .pass(Revision(9), &events, now)
+                .pop()
         };
         assert_eq!(names(pass(&[])), ["lans/prod", "lans/test", "profiles/web-1"]);
         assert_eq!(names(pass(&["lans/"])), ["lans/prod", "lans/test"]);
@@ -176,15 +188,24 @@ mod tests {
     }
 
     #[test]
+    fn a_large_revision_is_split_and_counts_as_sent_with_its_last_part() {
+        let events = vec![lan(&"x".repeat(63)); 20_000];
+        let parts = Filter::new(Vec::new(), Revision(7), Instant::now()).pass(Revision(9), &events, Instant::now());
+        assert_eq!(Vec::from_iter(parts.iter().map(|part| part.revision)), [7, 9]);
+        assert!(parts.iter().all(|part| part.encoded_len() < 4 << 20));
+        assert_eq!(parts.into_iter().map(|part| names(Some(part)).len()).sum::<usize>(), events.len());
+    }
+
+    #[test]
     fn a_watcher_of_little_is_told_how_far_we_are() {
         let start = Instant::now();
         let mut filter = Filter::new(vec!["sans/".into()], Revision(7), start);
         let late = start + PROGRESS_EVERY;
-        assert_eq!(filter.pass(Revision(8), &[lan("prod")], late - Duration::from_millis(1)), None);
-        let told = filter.pass(Revision(9), &[lan("prod")], late).unwrap();
+        assert_eq!(filter.pass(Revision(8), &[lan("prod")], late - Duration::from_millis(1)), []);
+        let told = filter.pass(Revision(9), &[lan("prod")], late).remove(0);
         assert_eq!(told.revision, 9);
         assert!(matches!(told.content, Some(v1::watch_response::Content::Progress(_))));
-        assert_eq!(filter.pass(Revision(10), &[lan("prod")], late), None, "once in a while only");
+        assert_eq!(filter.pass(Revision(10), &[lan("prod")], late), [], "once in a while only");
         assert_eq!(filter.due(), late + PROGRESS_EVERY);
         assert_eq!(filter.pause(false, filter.due()).unwrap().revision, 10, "what passed by counts");
     }

@@ -16,7 +16,7 @@ const DEFAULT_PAGE_SIZE: usize = 100;
 /// this (AIP-158).
 const MAX_PAGE_SIZE: usize = 1000;
 /// A page ends with the item that reaches this: gRPC clients take messages of 4 MiB unless told otherwise.
-const MAX_PAGE_BYTES: usize = 3 << 20;
+pub const MAX_PAGE_BYTES: usize = 3 << 20;
 
 /// Which page a caller wants; `C` is what the items are ordered by.
 #[derive(Debug)]

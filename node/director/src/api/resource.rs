@@ -1,7 +1,5 @@
 //! List, get, create, update and delete, once for all kinds of resource.
 
-use std::collections::BTreeMap;
-
 use prost_types::FieldMask;
 use tonic::Status;
 use twinrail_proto::domain::{
@@ -15,7 +13,7 @@ use twinrail_proto::grpc::convert::{
     write_qos_policy, write_san, write_server, write_template, write_user,
 };
 use twinrail_proto::grpc::v1;
-use twinrail_raft_store::state::{Applied, Operation, State, Versioned};
+use twinrail_raft_store::state::{Applied, Operation, Shared, State, Table, Versioned};
 
 use super::call::{ChangeHead, Head};
 use super::page::{Page, Pager};
@@ -28,7 +26,7 @@ use crate::raft::calls::Intent;
 pub trait ReadableResource: Sized {
     const KIND: ResourceKind;
     type Message: prost::Message + prost::Name + Clone + Default + 'static;
-    fn table(state: &State) -> &BTreeMap<Name, Versioned<Self>>;
+    fn table(state: &State) -> &Table<Self>;
     fn write(&self, stamp: Stamp) -> Self::Message;
     /// The message with what the answering director observes, if the kind has a status that needs the whole value.
     fn show(&self, _api: &Api, _state: &State, stamp: Stamp) -> Self::Message {
@@ -63,7 +61,7 @@ macro_rules! readable {
             const KIND: ResourceKind = ResourceKind::$kind;
             type Message = v1::$kind;
 
-            fn table(state: &State) -> &BTreeMap<Name, Versioned<Self>> {
+            fn table(state: &State) -> &Table<Self> {
                 state.$table()
             }
 
@@ -224,7 +222,7 @@ impl Api {
         let list = T::KIND.collection();
         let pager = checked(|problems| Pager::<Name>::read(list, page_size, page_token, problems))?;
         let state = self.read(head, stale_ok).await?;
-        let write = |(_, found): (&Name, &Versioned<T>)| found.value.show(self, &state, stamp(found));
+        let write = |(_, found): (&Name, &Shared<Versioned<T>>)| found.value.show(self, &state, stamp(found));
         Ok((pager.cut(T::table(&state).iter(), |(name, _)| (*name).clone(), write), state.revision().0))
     }
 

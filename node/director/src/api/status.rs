@@ -8,9 +8,9 @@ use tonic_types::{ErrorDetails, FieldViolation, StatusExt};
 use twinrail_proto::grpc::convert::{FieldError, clip};
 use twinrail_proto::grpc::v1::{Disruption, Reason};
 use twinrail_raft_store::state::{Rejection, RejectionKind};
+use twinrail_raft_store::store::Compacted;
 
 use crate::raft::calls::CallError;
-use crate::raft::calls::WatchError;
 
 /// `google.rpc.ErrorInfo.domain` of all our errors.
 pub const DOMAIN: &str = "twinrail.v1";
@@ -164,15 +164,12 @@ pub fn of_portal(refused: bool, problem: String) -> Status {
     }
 }
 
-pub fn of_watch(error: WatchError) -> Status {
-    let message = error.to_string();
-    match error {
-        WatchError::Compacted { oldest } => {
-            let metadata = HashMap::from([("oldest_revision".to_owned(), oldest.to_string())]);
-            status(Code::OutOfRange, message, ErrorDetails::with_error_info("COMPACTED", DOMAIN, metadata))
-        }
-        WatchError::Lagged => status(Code::ResourceExhausted, message, info("WATCH_LAGGED", None)),
-    }
+pub fn of_watch(Compacted { oldest }: Compacted) -> Status {
+    let message = format!(
+        "the events before revision {oldest} are compacted: list the resources, then watch from the revision of the list"
+    );
+    let metadata = HashMap::from([("oldest_revision".to_owned(), oldest.to_string())]);
+    status(Code::OutOfRange, message, ErrorDetails::with_error_info("COMPACTED", DOMAIN, metadata))
 }
 
 fn info(reason: &str, resource: Option<&str>) -> ErrorDetails {
@@ -233,8 +230,7 @@ mod tests {
             of_fields(vec![field("lan.uplinks[0].port")]),
             of_fields(vec![field("a"), field("b"), field("c")]),
             not_found("LAN", "prod", "lans/prod"),
-            of_watch(WatchError::Compacted { oldest: Revision(7) }),
-            of_watch(WatchError::Lagged),
+            of_watch(Compacted { oldest: Revision(7) }),
             of_portal(false, "the portal is silent".into()),
         ];
         insta::assert_snapshot!(all.iter().map(seen).collect::<Vec<_>>().join("\n\n"));

@@ -16,8 +16,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use openraft::async_runtime::WatchReceiver;
-use tokio::sync::broadcast::error::TryRecvError;
-use tokio::sync::{broadcast, mpsc, watch};
+use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 use twinrail_common::clock;
 use twinrail_common::link::PathTable;
@@ -25,7 +24,7 @@ use twinrail_common::process::systemd::Watchdog;
 use twinrail_control::{Effect, Event, Leadership, Member, Store};
 use twinrail_failover::{Moment, detector};
 use twinrail_proto::domain::{Name, Revision, Timing};
-use twinrail_raft_store::store::{Notice, RevisionEvents};
+use twinrail_raft_store::store::{RevisionEvents, Subscription};
 
 use super::inspection::run_move_task;
 use super::jobs;
@@ -193,13 +192,13 @@ fn members(core: &Core) -> BTreeMap<Name, Member> {
 }
 
 /// The changes that wait in the queue. Returns nothing if some were missed.
-fn drain(notices: &mut broadcast::Receiver<Notice>) -> Option<Vec<Arc<RevisionEvents>>> {
+fn drain(notices: &mut Subscription) -> Option<Vec<Arc<RevisionEvents>>> {
     let mut changes = Some(Vec::new());
     loop {
-        match notices.try_recv() {
-            Ok(Notice::Changed(changed)) => changes.iter_mut().for_each(|it| it.push(changed.clone())),
-            Ok(Notice::Restored(_)) | Err(TryRecvError::Lagged(_)) => changes = None,
-            Err(TryRecvError::Empty | TryRecvError::Closed) => return changes,
+        match notices.try_next() {
+            Ok(Some(changed)) => changes.iter_mut().for_each(|it| it.push(changed.clone())),
+            Ok(None) => return changes,
+            Err(_) => changes = None,
         }
     }
 }

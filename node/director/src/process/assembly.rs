@@ -71,7 +71,7 @@ use crate::monitoring::monitor::tasks::follow_tasks;
 use crate::raft::consensus::Consensus;
 use crate::raft::leadership::{hand_over, next_leader};
 use crate::raft::peers::Peers;
-use crate::raft::{Network, RaftEndpoint, RaftSettings, membership, watch_leader};
+use crate::raft::{Network, RaftEndpoint, RaftSettings, compact_by_size, membership, watch_leader};
 use crate::reports::directors::{DirectorReport, DirectorReports};
 use crate::reports::handle::Reports;
 use crate::reports::problems::Monitor;
@@ -258,6 +258,7 @@ impl Director {
         self.spawn_bulk("cluster stop", follow_cluster_stop(core.clone()));
         self.spawn_bulk("shutdowns", follow_shutdowns(core.clone()));
         self.spawn_bulk("CA rotation", follow_rotation(core.clone()));
+        self.spawn("compaction", compact_by_size(core.consensus.clone()));
         self.spawn("membership", membership::follow_directors(core.consensus.clone()));
         self.spawn("election", async move {
             look_around(&core).await;

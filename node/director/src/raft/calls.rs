@@ -85,16 +85,6 @@ pub enum CallError {
     HomeSilent { home: Name, problem: String },
 }
 
-#[derive(Clone, Debug, thiserror::Error)]
-pub enum WatchError {
-    #[error(
-        "the events before revision {oldest} are compacted: list the resources, then watch from the revision of the list"
-    )]
-    Compacted { oldest: Revision },
-    #[error("the watcher was too slow and missed events: watch again from the last revision that arrived")]
-    Lagged,
-}
-
 /// A call of the public API on its way to the leader.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct LeaderRequest {

@@ -17,6 +17,8 @@ use super::peers::Vote;
 
 /// Half of what the log and a message to a follower can hold.
 const MAX_COMMAND: usize = 32 << 20;
+/// A client's command above this size is decided before it is replicated. What the state accepts is bounded by its limits.
+const MAX_UNCHECKED: usize = 64 << 10;
 
 impl Consensus {
     /// A command that this director makes by itself.
@@ -36,6 +38,8 @@ impl Consensus {
 
     /// Commits a command. The answer may be a rejection, which is a deterministic answer and no failure.
     pub(crate) async fn propose(&self, command: Command) -> Result<Answer, NotLeader> {
+        // The preview of its disruptions has checked a batch already.
+        let is_unchecked = command.request_id.is_some() && command.operation.batch().is_none();
         let proposal = match Proposal::new(command) {
             Ok(proposal) => proposal,
             Err(error) => return Ok(Err(CallError::Storage(format!("cannot encode the command: {error}")))),
@@ -43,6 +47,12 @@ impl Consensus {
         if proposal.encoded_len() > MAX_COMMAND {
             let problem = format!("the change has more than {} MiB in the log; split it", MAX_COMMAND >> 20);
             return Ok(Err(CallError::InvalidTarget(problem)));
+        }
+        if is_unchecked
+            && proposal.encoded_len() > MAX_UNCHECKED
+            && let Some(rejection) = Box::pin(self.rejection_of(proposal.clone())).await?
+        {
+            return Ok(Err(CallError::Rejected(rejection)));
         }
         let mut written = self.raft.client_write(proposal.clone()).await;
         if waits_for_majority(&written) && self.read_index().await.is_ok() {
@@ -60,6 +70,13 @@ impl Consensus {
             }
             Err(RaftError::APIError(error)) => Ok(Err(CallError::Storage(error.to_string()))),
         }
+    }
+
+    async fn rejection_of(&self, proposal: Proposal) -> Result<Option<Rejection>, NotLeader> {
+        self.applied(self.read_index().await?).await;
+        let state = self.state.read();
+        let preview = tokio::task::spawn_blocking(move || state.preview(&*proposal.command().ok()?).err());
+        preview.await.map_err(|_| NotLeader)
     }
 
     /// A failover that this director decided is committed: the one time of a receipt that its own command cannot hold.

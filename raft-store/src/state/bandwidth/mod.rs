@@ -92,7 +92,7 @@ impl State {
         }
         if let Some(Admitted { reservations, suspended }) = changes.extras.admitted.take() {
             changed |= suspended != qos.suspended;
-            (self.index.reservations, qos.suspended) = (reservations, suspended);
+            (self.index.reservations, qos.suspended) = (reservations.into(), suspended);
         }
         if changed {
             qos.revision = changes.revision;

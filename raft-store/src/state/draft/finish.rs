@@ -17,18 +17,18 @@ use crate::state::{Audience, Change, Effect, Event, Former, Rejection, rules};
 
 /// A command's changes, worked out and checked.
 #[derive(Debug)]
-pub(crate) struct Changes {
+pub(in crate::state) struct Changes {
     pub revision: Revision,
     pub at: UnixMillis,
-    pub(in crate::state) overlays: Overlays,
+    pub overlays: Overlays,
     pub events: Vec<Event>,
     pub effects: Vec<Effect>,
-    pub(in crate::state) released: Released,
+    pub released: Released,
     /// Reclaimed identities, which leave quarantine early.
     pub macs_back: Vec<MacAddress>,
     pub wwns_back: Vec<Wwn>,
     pub last_adapter: AdapterId,
-    pub(in crate::state) extras: Extras,
+    pub extras: Extras,
 }
 
 /// Identities that enter quarantine, each with the end of its quarantine and its previous owner.
@@ -91,7 +91,7 @@ impl Draft<'_> {
         let (revision, now) = (self.revision, self.now);
         let describes_fields = self.describes_fields;
         T::overlay_mut(&mut self.overlays).retain(|name, after| {
-            let before = table.get(name);
+            let before = table.get(name).map(|stored| &**stored);
             if before.map(|before| &before.value) == after.as_ref() {
                 return false;
             }

@@ -2,15 +2,16 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use imbl::OrdMap;
 use twinrail_proto::domain::{AdapterId, UnixMillis};
 
 use super::{Identity, Ledger, Past, Runs};
 use crate::state::Former;
 
 #[derive(Debug)]
-pub(in crate::state) struct Drawing<'a, I> {
+pub(in crate::state) struct Drawing<'a, I: Ord> {
     ledger: &'a Ledger,
-    quarantine: &'a BTreeMap<I, UnixMillis>,
+    quarantine: &'a OrdMap<I, UnixMillis>,
     past: Past<'a, I>,
     now: UnixMillis,
     /// Identities that are still listed as quarantined, but whose quarantine has expired.
@@ -43,12 +44,7 @@ pub(in crate::state) struct Exhausted {
 }
 
 impl<'a, I: Identity> Drawing<'a, I> {
-    pub fn new(
-        ledger: &'a Ledger,
-        quarantine: &'a BTreeMap<I, UnixMillis>,
-        past: Past<'a, I>,
-        now: UnixMillis,
-    ) -> Self {
+    pub fn new(ledger: &'a Ledger, quarantine: &'a OrdMap<I, UnixMillis>, past: Past<'a, I>, now: UnixMillis) -> Self {
         let returned = ledger.returned(now).collect();
         let (taken, taken_runs) = (BTreeMap::new(), Runs::default());
         Self { ledger, quarantine, past, now, returned, taken, taken_runs, own: BTreeMap::new(), back: BTreeMap::new() }
@@ -179,13 +175,13 @@ mod tests {
     }
 
     /// MACs 1 and 4 are in use; 2 is quarantined until time 100, and 3 until 200.
-    fn ledger() -> (Ledger, BTreeMap<MacAddress, UnixMillis>) {
+    fn ledger() -> (Ledger, OrdMap<MacAddress, UnixMillis>) {
         let mut ledger = Ledger::default();
         ledger.learn(mac(1), AdapterId(1));
         ledger.learn(mac(4), AdapterId(4));
         ledger.rest(mac(2), 100);
         ledger.rest(mac(3), 200);
-        (ledger, BTreeMap::from([(mac(2), 100), (mac(3), 200)]))
+        (ledger, OrdMap::from_iter([(mac(2), 100_u64), (mac(3), 200)]))
     }
 
     #[test]

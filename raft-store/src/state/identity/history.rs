@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 use twinrail_proto::domain::{MacAddress, Wwn};
 
 use super::Runs;
+use crate::state::Shared;
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
@@ -16,10 +17,10 @@ pub(in crate::state) struct History {
     /// These may also be quarantined, or in use again because they were requested explicitly.
     pub retired_wwns: Runs,
     /// The longest unused first. An entry stays while its value is in use again.
-    pub macs: VecDeque<MacAddress>,
+    pub macs: Shared<VecDeque<MacAddress>>,
     /// The same as a set.
     pub mac_runs: Runs,
-    pub addresses: VecDeque<IpAddr>,
+    pub addresses: Shared<VecDeque<IpAddr>>,
 }
 
 /// What a pool of one kind does with the values that adapters had.

@@ -1,7 +1,6 @@
 //! The derived index over identities of one kind.
 
-use std::collections::{BTreeMap, BTreeSet};
-
+use imbl::{OrdMap, OrdSet};
 use twinrail_proto::domain::{AdapterId, UnixMillis};
 
 use super::{Identity, Past, Runs};
@@ -9,13 +8,13 @@ use crate::state::Former;
 
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(in crate::state) struct Ledger {
-    pub holders: BTreeMap<u64, AdapterId>,
+    pub holders: OrdMap<u64, AdapterId>,
     pub used: Runs,
     pub resting: Runs,
     /// When each quarantine ends, soonest first.
-    pub returns: BTreeSet<(UnixMillis, u64)>,
+    pub returns: OrdSet<(UnixMillis, u64)>,
     /// The quarantined identities, by the resource name of their previous owner.
-    pub former: BTreeSet<(String, u64)>,
+    pub former: OrdSet<(String, u64)>,
 }
 
 impl Ledger {

@@ -1,13 +1,12 @@
 //! A set of numbers stored as runs of consecutive values, to find the lowest number that is *not* in the set without
 //! visiting those that are: 4,000 addresses allocated in sequence are one run.
 
-use std::collections::BTreeMap;
-
+use imbl::OrdMap;
 use serde::{Deserialize, Serialize};
 
 /// First number of each run → its last. Runs neither overlap nor touch.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(in crate::state) struct Runs(BTreeMap<u64, u64>);
+pub(in crate::state) struct Runs(OrdMap<u64, u64>);
 
 impl Runs {
     pub fn insert(&mut self, number: u64) {
@@ -70,11 +69,11 @@ mod tests {
     fn neighbours_become_one_run_and_part_again() {
         let mut runs = Runs::default();
         [3, 1, 2, 5, 0].into_iter().for_each(|number| runs.insert(number));
-        assert_eq!(runs.0, BTreeMap::from([(0, 3), (5, 5)]));
+        assert_eq!(runs.0, OrdMap::from_iter([(0_u64, 3_u64), (5, 5)]));
         runs.remove(1);
-        assert_eq!(runs.0, BTreeMap::from([(0, 0), (2, 3), (5, 5)]));
+        assert_eq!(runs.0, OrdMap::from_iter([(0_u64, 0_u64), (2, 3), (5, 5)]));
         runs.insert(4);
-        assert_eq!(runs.0, BTreeMap::from([(0, 0), (2, 5)]));
+        assert_eq!(runs.0, OrdMap::from_iter([(0_u64, 0_u64), (2, 5)]));
     }
 
     #[test]

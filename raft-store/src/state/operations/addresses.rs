@@ -12,6 +12,7 @@ use twinrail_proto::domain::{
 
 use super::checks::invalid;
 use crate::state::draft::{Draft, adapter_path};
+use crate::state::index::{Index, Users, addresses, gateways};
 use crate::state::limits::MAX_IP_ENTRIES;
 use crate::state::stored_resource::Resources;
 use crate::state::{Rejection, rules};
@@ -23,18 +24,11 @@ pub(super) fn settle(draft: &mut Draft<'_>) -> Result<(), Rejection> {
     if changed.is_empty() {
         return Ok(());
     }
-    let vnics = draft.all::<Profile>().flat_map(|it| it.vnics.values());
-    let mut used: BTreeSet<IpAddr> = vnics.flat_map(|it| &it.addresses).map(|it| it.ip()).collect();
     let reserves_gateways = draft.rules >= rules::RESERVED_GATEWAYS;
-    if reserves_gateways {
-        used.extend(all_gateways(draft));
-    }
-    let history = &draft.record().history.addresses;
     let deleted = draft.touched::<Profile>().filter(|name| draft.get::<Profile>(name).is_none());
-    let deleted = deleted.filter_map(|name| draft.base.profiles().get(name)).flat_map(|it| it.value.vnics.values());
-    let released = deleted.flat_map(|vnic| &vnic.addresses).map(|address| address.ip());
-    let used_before: Vec<IpAddr> = history.iter().copied().chain(released).collect();
-    let mut allocator = Allocator::new(used, &used_before);
+    let released = deleted.filter_map(|name| draft.base.profiles().get(name)).flat_map(|it| addresses(&it.value));
+    let used_before: Vec<IpAddr> = draft.record().history.addresses.iter().copied().chain(released).collect();
+    let mut allocator = Allocator::new(Used::of(draft, reserves_gateways), &used_before);
     for (profile, name) in &changed {
         let path = adapter_path(profile, AdapterKind::Vnic, name);
         let mut vnic = draft.require::<Profile>(profile)?.vnics[name].clone();
@@ -48,16 +42,48 @@ pub(super) fn settle(draft: &mut Draft<'_>) -> Result<(), Rejection> {
     check_unique(draft, &changed)
 }
 
+/// The addresses that no pool allocates. Only the profiles that the command has touched are visited.
+struct Used<'a> {
+    index: &'a Index,
+    touched: BTreeSet<Name>,
+    /// Those of the touched profiles, and of templates.
+    in_draft: BTreeSet<IpAddr>,
+    includes_gateways: bool,
+}
+
+impl<'a> Used<'a> {
+    fn of(draft: &Draft<'a>, includes_gateways: bool) -> Self {
+        let mut in_draft: BTreeSet<IpAddr> = draft.edited::<Profile>().flat_map(addresses).collect();
+        if includes_gateways {
+            in_draft.extend(draft.edited::<Profile>().flat_map(gateways).chain(gateways_of_templates(draft)));
+        }
+        Self {
+            index: draft.index(),
+            touched: draft.touched::<Profile>().cloned().collect(),
+            in_draft,
+            includes_gateways,
+        }
+    }
+
+    fn contains(&self, ip: IpAddr) -> bool {
+        let has_user =
+            |users: &Users<IpAddr>| users.get(&ip).into_iter().flatten().any(|name| !self.touched.contains(name));
+        self.in_draft.contains(&ip)
+            || has_user(&self.index.addresses)
+            || self.includes_gateways && has_user(&self.index.gateways)
+    }
+}
+
 /// Goes through each pool once, however many addresses the command allocates.
 struct Allocator<'a> {
-    used: BTreeSet<IpAddr>,
+    used: Used<'a>,
     /// The longest unused first.
     used_before: &'a [IpAddr],
     candidates: BTreeMap<Name, Box<dyn Iterator<Item = HostAddress> + 'a>>,
 }
 
 impl<'a> Allocator<'a> {
-    fn new(used: BTreeSet<IpAddr>, used_before: &'a [IpAddr]) -> Self {
+    fn new(used: Used<'a>, used_before: &'a [IpAddr]) -> Self {
         Self { used, used_before, candidates: BTreeMap::new() }
     }
 
@@ -74,7 +100,7 @@ impl<'a> Allocator<'a> {
             });
             Box::new(unused.chain(longest_unused.flatten()))
         });
-        candidates.find(|address| !self.used.contains(&address.ip()))
+        candidates.find(|address| !self.used.contains(address.ip()))
     }
 }
 
@@ -111,7 +137,7 @@ fn allocate(draft: &Draft<'_>, vnic: &mut Vnic, allocator: &mut Allocator<'_>, p
             let (field, pool) = (path.to_owned(), pool.clone());
             return Err(Rejection::PoolExhausted { field, pool, resting: 0, first_returns_in: None, retired: None });
         };
-        allocator.used.insert(address.ip());
+        allocator.used.in_draft.insert(address.ip());
         vnic.addresses.push(address);
     }
     vnic.addresses.sort();
@@ -147,14 +173,13 @@ fn check(vnic: &Vnic, path: &str) -> Result<(), Rejection> {
 
 /// The addresses that no pool allocates.
 pub(in crate::state) fn reserved_addresses(resources: &impl Resources) -> BTreeSet<IpAddr> {
-    let vnics = resources.all::<Profile>().flat_map(|profile| profile.vnics.values());
-    vnics.flat_map(|vnic| &vnic.addresses).map(|address| address.ip()).chain(all_gateways(resources)).collect()
+    let of_profiles = resources.all::<Profile>().flat_map(|profile| addresses(profile).chain(gateways(profile)));
+    of_profiles.chain(gateways_of_templates(resources)).collect()
 }
 
-fn all_gateways(resources: &impl Resources) -> BTreeSet<IpAddr> {
-    let of_profiles = resources.all::<Profile>().flat_map(|it| it.vnics.values()).map(|vnic| &vnic.settings);
-    let of_templates = resources.all::<Template>().flat_map(|it| it.vnics.values()).map(|vnic| &vnic.settings);
-    of_profiles.chain(of_templates).flat_map(|settings| &settings.routes).filter_map(|route| route.gateway()).collect()
+fn gateways_of_templates(resources: &impl Resources) -> impl Iterator<Item = IpAddr> {
+    let vnics = resources.all::<Template>().flat_map(|template| template.vnics.values());
+    vnics.flat_map(|vnic| &vnic.settings.routes).filter_map(|route| route.gateway())
 }
 
 /// A vNIC cannot be its own gateway. It can be that of others, because a profile can be a router; older rules allow
@@ -189,7 +214,11 @@ fn is_on_link(vnic: &Vnic, gateway: IpAddr) -> bool {
 
 fn check_unique(draft: &Draft<'_>, changed: &[(Name, Name)]) -> Result<(), Rejection> {
     let changed: BTreeSet<(&Name, &Name)> = changed.iter().map(|(profile, vnic)| (profile, vnic)).collect();
-    let all = draft.all::<Profile>().flat_map(|profile| profile.vnics.values().map(|it| (&profile.name, it)));
+    let wanted: BTreeSet<IpAddr> = draft.edited::<Profile>().flat_map(addresses).collect();
+    let others = wanted.iter().filter_map(|ip| draft.index().addresses.get(ip)).flatten();
+    let names: BTreeSet<&Name> = draft.touched::<Profile>().chain(others).collect();
+    let profiles = names.into_iter().filter_map(|name| draft.get::<Profile>(name));
+    let all = profiles.flat_map(|profile| profile.vnics.values().map(|it| (&profile.name, it)));
     // The unchanged vNICs come first, so that they are named as the owners.
     let (new, old): (Vec<_>, Vec<_>) = all.partition(|(profile, it)| changed.contains(&(*profile, &it.name)));
     let path = |(profile, vnic): (&Name, &Vnic)| adapter_path(profile, AdapterKind::Vnic, &vnic.name);

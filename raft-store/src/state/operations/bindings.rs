@@ -248,7 +248,7 @@ mod tests {
             let (profile, server, since) = (name(profile), name(server), Revision(since));
             apply(&mut state, Operation::KeepBinding { profile, server, since, renamed: Renamed::default() });
         }
-        let bindings = state.profiles().values().map(|it| it.value.binding.as_ref());
+        let bindings = state.profiles().iter().map(|(_, it)| it.value.binding.as_ref());
         assert!(bindings.clone().flatten().all(|it| it.pending.is_none()));
         bindings.map(|it| it.map_or("-", |it| it.server.as_str())).collect::<Vec<_>>().join(" ")
     }

@@ -22,7 +22,8 @@ pub(super) fn update(draft: &mut Draft<'_>, template: &Template, if_match: Optio
     draft.check_etag::<Template>(&template.name, if_match)?;
     check(draft, template)?;
     let before = draft.require::<Template>(&template.name)?.clone();
-    let profiles = draft.names_where::<Profile>(|profile| profile.template.as_ref() == Some(&template.name));
+    // A batch changes its templates before it creates any profile.
+    let profiles: Vec<&Name> = draft.base.members_of(&template.name).collect();
     draft.put(template.clone());
     match (before.mode, template.mode) {
         (_, TemplateMode::Initial) => Ok(()),

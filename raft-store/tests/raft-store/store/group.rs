@@ -11,7 +11,7 @@ use twinrail_raft_store::proposal::Proposal;
 use twinrail_raft_store::raft::{self, Peer, Raft};
 use twinrail_raft_store::state::{Command, Operation, Outcome, RejectionKind, RequestId};
 use twinrail_raft_store::store::disk::{ChaosDisk, Disk, SledDisk};
-use twinrail_raft_store::store::{Counters, Notice, StateView};
+use twinrail_raft_store::store::{Counters, StateView};
 
 use super::support::open;
 use super::wires::{Plug, Wires};
@@ -214,6 +214,8 @@ async fn nothing_acknowledged_is_lost_when_all_lose_power_at_once() {
 async fn answers_and_events() {
     let group = Group::start().await;
     let mut notices: Vec<_> = group.members.values().map(|member| member.view.subscribe()).collect();
+    // No apply waits for these readers.
+    let held: Vec<_> = group.members.values().map(|member| member.view.read()).collect();
     let name = Name::new("s0").unwrap();
     let created = group.call(create_server(&name)).await.unwrap();
     let repeated = group.call(create_server(&name)).await.unwrap();
@@ -225,13 +227,13 @@ async fn answers_and_events() {
     for (notices, member) in notices.iter_mut().zip(group.members.values()) {
         member.wait_for(other.revision).await;
         for expected in [&created, &other] {
-            let Ok(Notice::Changed(changed)) = notices.try_recv() else { panic!("a notice is missing") };
+            let changed = notices.try_next().unwrap().unwrap();
             assert_eq!((changed.revision, &changed.events), (expected.revision, &expected.events));
         }
-        assert!(notices.try_recv().is_err(), "something that changed nothing was told");
-        let missed = member.view.resume(created.revision).unwrap().0;
-        assert_eq!(missed.iter().map(|events| events.revision).collect::<Vec<_>>(), [other.revision]);
+        assert_eq!(notices.try_next(), Ok(None), "something that changed nothing was told");
+        assert_eq!(member.view.resume(created.revision).unwrap().next().await.unwrap().revision, other.revision);
     }
+    assert!(held.iter().all(|version| !version.servers().contains_key(&name)), "a reader's version has changed");
 }
 
 /// The same on the real disk, with a snapshot and a log that is compacted.

@@ -10,7 +10,7 @@ use twinrail_proto::grpc::convert::Path;
 use twinrail_proto::grpc::v1::configuration_change::Change;
 use twinrail_proto::grpc::v1::kept_resource::Cause;
 use twinrail_proto::grpc::v1::{self, ApplyConfigurationRequest, ApplyConfigurationResponse};
-use twinrail_raft_store::state::{Applied, Batch, Kept, Operation, State};
+use twinrail_raft_store::state::{Applied, Batch, Event, Kept, Operation, State};
 
 use crate::api::batch::{self, KINDS, read_key};
 use crate::api::call::{ChangeHead, Head, Reply};
@@ -19,7 +19,7 @@ use crate::api::permissions::{ADMINS, roles_of};
 use crate::api::resource::checked;
 use crate::api::{Api, status};
 use crate::cluster::calls::leader::digest;
-use crate::control::inspection::Checked;
+use crate::control::inspection::{Checked, bounded, warning};
 use crate::raft::calls::Intent;
 
 #[tonic::async_trait]
@@ -57,8 +57,7 @@ impl Api {
         head: &ChangeHead,
         request: &Arc<ApplyConfigurationRequest>,
     ) -> Result<ApplyConfigurationResponse, Status> {
-        // A large request takes too long for the state's lock.
-        let state = Arc::new(State::clone(&*self.read(head.head(), false).await?));
+        let state = self.read(head.head(), false).await?;
         if head.answered(&state).is_some() {
             let outcome = head.outcome(self.change(head, Intent::Apply(Operation::RepeatAnswer)).await?);
             return Ok(ApplyConfigurationResponse { outcome: Some(outcome), kept: Vec::new() });
@@ -70,7 +69,7 @@ impl Api {
         let (changes, mut needs) = conversion.await.map_err(|error| status::internal(error.to_string()))??;
         let prune = request.prune.then(|| self.prunable_kinds(head.head(), &mut needs));
         let batch = Batch { changes: Vec::new(), source: request.source.clone(), listed: read_listed(request)?, prune };
-        let checked = if changes.is_empty() && !state.is_changed_by_source(&batch, request.validate_only) {
+        let mut checked = if changes.is_empty() && !state.is_changed_by_source(&batch, request.validate_only) {
             Checked { applied: Applied { revision: state.revision(), ..Applied::default() }, ..Checked::default() }
         } else {
             needs.insert(ADMINS);
@@ -81,6 +80,7 @@ impl Api {
             self.change(&head, Intent::Apply(Operation::ApplyBatch(Box::new(Batch { changes, ..batch.clone() }))))
                 .await?
         };
+        checked.warnings.extend(contested(&state, &batch, &checked.applied));
         let kept = request.prune.then(|| state.kept_by(&batch, &checked.applied.events));
         let kept = kept.into_iter().flatten().map(write_kept).collect();
         Ok(ApplyConfigurationResponse { outcome: Some(head.outcome(checked)), kept })
@@ -98,6 +98,17 @@ impl Api {
         }
         kinds
     }
+}
+
+/// The warnings about the changed resources that another source lists too.
+fn contested(state: &State, batch: &Batch, applied: &Applied) -> Vec<v1::Disruption> {
+    let warn = |Event { key, .. }: &Event| {
+        let source =
+            state.other_source(batch, key).filter(|_| batch.source.is_empty() || batch.listed.contains(key))?;
+        let text = format!("{key} was also applied from {source}, whose next run may undo this change");
+        Some(warning(key.to_string(), v1::Reason::OtherSource, text))
+    };
+    bounded(applied.events.iter().filter_map(warn).collect())
 }
 
 fn read_listed(request: &ApplyConfigurationRequest) -> Result<BTreeSet<ResourceKey>, Status> {

@@ -33,32 +33,35 @@ impl v1::event_service_server::EventService for Api {
         let filter = Filter::new(resource_prefixes, after, Instant::now());
         let watch = (self.cluster.clone(), head, changes, filter);
         let messages = stream::unfold(watch, |(cluster, head, mut changes, mut filter)| async {
-            let message = next(&cluster, &head, &mut changes, &mut filter).await?;
-            Some((message, (cluster, head, changes, filter)))
+            let messages = match next(&cluster, &head, &mut changes, &mut filter).await? {
+                Ok(messages) => messages.into_iter().map(Ok).collect(),
+                Err(refusal) => vec![Err(refusal)],
+            };
+            Some((stream::iter(messages), (cluster, head, changes, filter)))
         });
-        Ok(Response::new(Box::pin(stream::once(future::ready(Ok(started(after)))).chain(messages))))
+        Ok(Response::new(Box::pin(stream::once(future::ready(Ok(started(after)))).chain(messages.flatten()))))
     }
 }
 
-/// The next message: a change that is wanted, or, when nothing came for a while, how far the watcher is.
+/// The next messages: a change that is wanted, or, when nothing came for a while, how far the watcher is.
 async fn next(
     cluster: &Cluster,
     head: &Head,
     changes: &mut Changes,
     filter: &mut Filter,
-) -> Option<Result<v1::WatchResponse, Status>> {
+) -> Option<Result<Vec<v1::WatchResponse>, Status>> {
     loop {
-        let message = match timeout_at(filter.due().min(Instant::now() + LOOK_EVERY), changes.next()).await {
+        let messages = match timeout_at(filter.due().min(Instant::now() + LOOK_EVERY), changes.next()).await {
             Ok(Some(Ok(changed))) => filter.pass(changed.revision, &changed.events, Instant::now()),
             Ok(Some(Err(error))) => return Some(Err(status::of_watch(error))),
             Ok(None) => return None,
-            Err(_) => filter.pause(cluster.is_cut_off(), Instant::now()),
+            Err(_) => Vec::from_iter(filter.pause(cluster.is_cut_off(), Instant::now())),
         };
         if let Some(Err(denial)) = head.permit().map(|it| cluster.permits(it)) {
             return Some(Err(status::of_call(denial)));
         }
-        if let Some(message) = message {
-            return Some(Ok(message));
+        if !messages.is_empty() {
+            return Some(Ok(messages));
         }
     }
 }

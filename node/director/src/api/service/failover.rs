@@ -5,7 +5,7 @@ use std::cmp::Reverse;
 use tonic::{Request, Response};
 use twinrail_proto::domain::FailoverReceipt;
 use twinrail_proto::grpc::v1;
-use twinrail_raft_store::state::Versioned;
+use twinrail_raft_store::state::{Shared, Versioned};
 
 use crate::api::Api;
 use crate::api::call::{Head, Reply};
@@ -21,7 +21,7 @@ impl v1::failover_service_server::FailoverService for Api {
         // The table is in the order of names, in which f-10 comes before f-9.
         let mut newest: Vec<_> = state.failovers().values().collect();
         newest.sort_by_key(|found| Reverse(found.created));
-        let cursor = |found: &&Versioned<FailoverReceipt>| Newest::new(found.created);
+        let cursor = |found: &&Shared<Versioned<FailoverReceipt>>| Newest::new(found.created);
         let page = pager.cut(newest.into_iter(), cursor, |found| found.value.write(stamp(found)));
         let Page { items, next_page_token, total_size } = page;
         let revision = state.revision().0;

@@ -4,7 +4,7 @@ use tonic::{Request, Response, Status};
 use twinrail_proto::domain::{LunNumber, Name, Profile, ResourceKind};
 use twinrail_proto::grpc::convert::{Path, parse_optional_reference};
 use twinrail_proto::grpc::v1;
-use twinrail_raft_store::state::{MoveStep, Operation, ServiceAction, Versioned};
+use twinrail_raft_store::state::{MoveStep, Operation, ServiceAction, Shared, Versioned};
 
 use crate::api::call::{ChangeHead, Head, Reply};
 use crate::api::input::{Creation, read_creation, read_target};
@@ -30,7 +30,8 @@ impl v1::profile_service_server::ProfileService for Api {
             Some(server) => profile.binding.as_ref().is_some_and(|binding| binding.server == *server),
         };
         let profiles = state.profiles().iter().filter(|(_, found)| wanted(&found.value));
-        let write = |(_, found): (&Name, &Versioned<Profile>)| self.show_profile(&state, &found.value, stamp(found));
+        let write =
+            |(_, found): (&Name, &Shared<Versioned<Profile>>)| self.show_profile(&state, &found.value, stamp(found));
         let Page { items, next_page_token, total_size } = pager.cut(profiles, |(name, _)| (*name).clone(), write);
         let revision = state.revision().0;
         Ok(Response::new(v1::ListProfilesResponse { profiles: items, next_page_token, total_size, revision }))

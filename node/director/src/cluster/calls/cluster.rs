@@ -7,7 +7,6 @@ use futures::future::{BoxFuture, FutureExt};
 use openraft::async_runtime::WatchReceiver;
 use openraft::metrics::RaftServerMetrics;
 use openraft::type_config::alias::WatchReceiverOf;
-use parking_lot::MappedRwLockReadGuard;
 use tokio::time::Instant;
 use tracing::Instrument;
 use twinrail_common::clock;
@@ -16,14 +15,13 @@ use twinrail_failover::lease::grantor_wait;
 use twinrail_proto::domain::{Name, Revision};
 use twinrail_proto::grpc::v1::{Problem, Reason};
 use twinrail_raft_store::raft::TypeConfig;
-use twinrail_raft_store::state::{Operation, State};
+use twinrail_raft_store::state::{Operation, Shared, State};
+use twinrail_raft_store::store::Compacted;
 
 use super::feed::{Changes, watch};
 use crate::cluster::core::{Core, Handles};
 use crate::cluster::status::ClusterStatus;
-use crate::raft::calls::{
-    Answer, AskError, CallError, Intent, LeaderRequest, NotLeader, WatchError, new_request_id, unreadable,
-};
+use crate::raft::calls::{Answer, AskError, CallError, Intent, LeaderRequest, NotLeader, new_request_id, unreadable};
 
 /// How long a call waits before it looks again for a leader when nothing says that there is one.
 const LOOK_AGAIN: Duration = Duration::from_millis(25);
@@ -31,7 +29,7 @@ const LOOK_AGAIN: Duration = Duration::from_millis(25);
 const ATTEMPT: Duration = Duration::from_secs(5);
 
 /// The replicated state, locked for reading: keep it short, and never across an await.
-pub type StateRef<'a> = MappedRwLockReadGuard<'a, State>;
+pub type StateRef = Shared<State>;
 
 /// One handle on the cluster, cheap to clone.
 #[derive(Clone)]
@@ -118,7 +116,7 @@ impl Cluster {
     }
 
     /// The state as it is now: linearizable (Raft's ReadIndex), unless the caller is content with what this director has.
-    pub async fn read(&self, stale_ok: bool, deadline: Instant) -> Result<StateRef<'_>, CallError> {
+    pub async fn read(&self, stale_ok: bool, deadline: Instant) -> Result<StateRef, CallError> {
         if !stale_ok {
             self.catch_up(deadline).boxed().await?;
         }
@@ -126,7 +124,7 @@ impl Cluster {
     }
 
     /// The state that this director has applied.
-    pub fn local_state(&self) -> StateRef<'_> {
+    pub fn local_state(&self) -> StateRef {
         self.core.state.read()
     }
 
@@ -163,7 +161,7 @@ impl Cluster {
     }
 
     /// The events after a revision, in order, without a gap.
-    pub fn watch(&self, after: Revision) -> Result<Changes, WatchError> {
+    pub fn watch(&self, after: Revision) -> Result<Changes, Compacted> {
         watch(&self.core.state, after)
     }
 

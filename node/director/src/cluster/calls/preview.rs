@@ -3,7 +3,7 @@
 use twinrail_control::note;
 use twinrail_failover::placement;
 use twinrail_proto::domain::{AdminState, FailoverCause, HomeMove, Name};
-use twinrail_raft_store::state::{Applied, Command, Effect, Operation, State};
+use twinrail_raft_store::state::{Applied, Command, Effect, Operation, Shared, State};
 
 use super::cluster::Cluster;
 use crate::cluster::core::Core;
@@ -28,11 +28,10 @@ impl Cluster {
 impl Core {
     /// The preview of a call: what its command would change, and what the leader would do next because of it.
     pub async fn preview(&self, command: Command) -> Answer {
-        if command.operation.batch().is_some() {
-            // A reader that holds the lock for long stops apply, and with that all other readers.
+        let state = self.state.read();
+        if state.is_wide(&command.operation) {
             let speeds = self.speed_update(Some(&command.operation));
-            let state = State::clone(&self.state.read());
-            let preview = tokio::task::spawn_blocking(move || preview_on_copy(state, speeds, &command));
+            let preview = tokio::task::spawn_blocking(move || preview_after(state, speeds, &command));
             return preview.await.map_err(|error| CallError::Storage(error.to_string()))?;
         }
         let command = &command;
@@ -53,11 +52,7 @@ impl Core {
     }
 
     fn effects_of(&self, command: &Command) -> Answer {
-        let Some(operation) = self.speed_update(Some(&command.operation)) else {
-            return self.state.read().preview(command).map_err(CallError::Rejected);
-        };
-        let state = State::clone(&self.state.read());
-        preview_on_copy(state, Some(operation), command)
+        preview_after(self.state.read(), self.speed_update(Some(&command.operation)), command)
     }
 
     /// The moves that drain a director. Adapters that no other director can serve are omitted.
@@ -74,11 +69,12 @@ impl Core {
 }
 
 /// The real call would record the link `speeds` first.
-fn preview_on_copy(mut state: State, speeds: Option<Operation>, command: &Command) -> Answer {
+fn preview_after(mut state: Shared<State>, speeds: Option<Operation>, command: &Command) -> Answer {
     if let Some(operation) = speeds {
         let Command { at, rules, .. } = *command;
         let update = Command { request_id: None, at, actor: String::new(), intent: 0, rules, operation, premise: None };
-        state.apply(state.revision(), &update).map_err(CallError::Rejected)?;
+        let revision = state.revision();
+        state.apply(revision, &update).map_err(CallError::Rejected)?;
     }
     state.preview(command).map_err(CallError::Rejected)
 }

@@ -26,7 +26,7 @@ pub use guard::{Checked, GuardError};
 pub use inspect::InspectionEndpoint;
 pub(crate) use moves::run_move_task;
 pub(crate) use ports::own_ports;
-pub(crate) use warnings::{RoomCheck, staying_adapters, warnings_of_new_deployment};
+pub(crate) use warnings::{RoomCheck, bounded, staying_adapters, warning, warnings_of_new_deployment};
 
 #[cfg(test)]
 mod tests;

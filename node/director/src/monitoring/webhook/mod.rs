@@ -44,7 +44,7 @@ async fn observe(reports: &Reports, state: &StateView, outbox: &Mutex<Outbox>) {
         ticks.tick().await;
         let now = clock::both();
         let mut outbox = outbox.lock();
-        for event in receipts.take(&state.read()).into_iter().filter_map(Event::of_receipt) {
+        for event in receipts.take(&state.read()).into_iter().filter_map(|receipt| Event::of_receipt(receipt)) {
             outbox.push(event, now.moment);
         }
         let list = reports.monitor.list(&state.read(), true);

@@ -2,7 +2,7 @@
 
 use twinrail_control::note;
 use twinrail_proto::domain::{FailoverCause, FailoverReceipt, Revision, UnixMillis};
-use twinrail_raft_store::state::{State, Versioned};
+use twinrail_raft_store::state::{Shared, State, Versioned};
 
 /// Returns each receipt once.
 pub struct NewReceipts {
@@ -17,7 +17,7 @@ impl NewReceipts {
     }
 
     /// Oldest first.
-    pub fn take<'a>(&mut self, state: &'a State) -> Vec<&'a Versioned<FailoverReceipt>> {
+    pub fn take<'a>(&mut self, state: &'a State) -> Vec<&'a Shared<Versioned<FailoverReceipt>>> {
         let seen = std::mem::replace(&mut self.seen, state.revision());
         let receipts = state.failovers().values();
         let mut new: Vec<_> =

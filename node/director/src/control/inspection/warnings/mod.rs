@@ -23,7 +23,6 @@ use twinrail_raft_store::state::{Applied, Change, Event, Operation, ServiceActio
 pub(crate) use self::directors::staying_adapters;
 use self::disks::Disks;
 use self::luns::Presented;
-use self::networks::Gateways;
 pub(crate) use self::spares::RoomCheck;
 use super::dependencies;
 use super::target::check_deployment;
@@ -38,7 +37,6 @@ const COMMIT_TIMEOUT: Duration = Duration::from_millis(250);
 const PREVIEW_TIMEOUT: Duration = Duration::from_secs(2);
 /// One further warning gives the number of those that are omitted.
 const MAX_WARNINGS: usize = 100;
-const CHECKED_AT_ONCE: usize = 500;
 
 /// What to check for a change. It is chosen before the commit, while the previous state is known.
 pub(super) enum Check {
@@ -125,7 +123,7 @@ pub(crate) async fn warnings_of_new_deployment(
 
 fn named_profiles(state: &State, operation: &Operation) -> BTreeMap<Name, Profile> {
     use Operation::*;
-    let (mut names, mut templates) = (BTreeSet::new(), BTreeSet::new());
+    let mut names = BTreeSet::new();
     for part in operation.parts() {
         match part {
             UpdateProfile { name: profile, .. }
@@ -136,14 +134,10 @@ fn named_profiles(state: &State, operation: &Operation) -> BTreeMap<Name, Profil
             | CreateVhba { profile, .. }
             | UpdateVhba { profile, .. } => _ = names.insert(profile),
             UpdateTemplate { template, .. } if template.mode == TemplateMode::Updating => {
-                _ = templates.insert(&template.name)
+                names.extend(state.members_of(&template.name));
             }
             _ => {}
         }
-    }
-    if !templates.is_empty() {
-        let is_member = |profile: &Profile| profile.template.as_ref().is_some_and(|name| templates.contains(name));
-        names.extend(state.profiles().iter().filter(|(_, stored)| is_member(&stored.value)).map(|(name, _)| name));
     }
     names.into_iter().filter_map(|name| Some((name.clone(), state.profiles().get(name)?.value.clone()))).collect()
 }
@@ -188,19 +182,15 @@ async fn check_resources(
 
 /// The checks that ask no other machine.
 fn check_profiles(core: &Core, resources: &[&Resource], before: &BTreeMap<Name, Profile>) -> Vec<Disruption> {
-    let mut warnings = Vec::new();
-    // The lock is released in between, so that a large change does not hold up the next one.
-    for chunk in resources.chunks(CHECKED_AT_ONCE) {
-        let state = core.state.read();
-        let (gateways, disks) = (Gateways::new(&state), Disks::new(&state));
-        for resource in chunk {
-            let Resource::Profile(profile) = resource else { continue };
-            let before = before.get(&profile.name);
-            let seen = before.map(|before| seen_luns(core, before)).unwrap_or_default();
-            warnings.extend(diskless::check(core, profile));
-            warnings.extend(gateways.check(before, profile));
-            warnings.extend(disks.check(before, profile, &seen));
-        }
+    let state = core.state.read();
+    let (mut warnings, disks) = (Vec::new(), Disks::new(&state));
+    for resource in resources {
+        let Resource::Profile(profile) = resource else { continue };
+        let before = before.get(&profile.name);
+        let seen = before.map(|before| seen_luns(core, before)).unwrap_or_default();
+        warnings.extend(diskless::check(core, profile));
+        warnings.extend(networks::check_gateways(&state, before, profile));
+        warnings.extend(disks.check(before, profile, &seen));
     }
     warnings
 }
@@ -212,11 +202,11 @@ fn offline(core: &Core, profile: &Name, server: &Name) -> Option<Disruption> {
     (core.reports.server_state(&found) == ServerState::Offline).then(|| warning(resource, Reason::ServerOffline, text))
 }
 
-pub(super) fn warning(resource: String, reason: Reason, text: String) -> Disruption {
+pub(crate) fn warning(resource: String, reason: Reason, text: String) -> Disruption {
     Disruption { resource, reason: reason.into(), text, blocking: false }
 }
 
-pub(super) fn bounded(mut warnings: Vec<Disruption>) -> Vec<Disruption> {
+pub(crate) fn bounded(mut warnings: Vec<Disruption>) -> Vec<Disruption> {
     if let Some(reason) = warnings.get(MAX_WARNINGS).map(Disruption::reason) {
         let text = format!("and {} more", warnings.len() - MAX_WARNINGS);
         warnings.truncate(MAX_WARNINGS);

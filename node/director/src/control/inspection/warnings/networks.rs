@@ -1,15 +1,11 @@
 //! LAN ports that do not work, and IP addresses that collide with a rail or a gateway.
 
-use std::cell::OnceCell;
-use std::collections::BTreeMap;
-use std::net::IpAddr;
-
 use futures::future::join_all;
 use tokio::task::spawn_blocking;
 use tokio::time::{Instant, timeout_at};
 use twinrail_datapath::{InterfaceAddress, interface_addresses};
 use twinrail_proto::domain::{
-    AdapterKind, HostAddress, Lan, Name, Pool, PoolRanges, Profile, Rail, Resource, ResourceKind, VnicSettings,
+    AdapterKind, HostAddress, Lan, Pool, PoolRanges, Profile, Rail, Resource, ResourceKind, VnicSettings,
 };
 use twinrail_proto::grpc::convert::{adapter_name, resource_name};
 use twinrail_proto::grpc::v1::{Disruption, Reason};
@@ -54,54 +50,31 @@ pub(super) async fn check_addresses(core: &Core, resources: &[&Resource], deadli
     warnings
 }
 
-/// The profiles that route through each gateway.
-pub(super) struct Gateways<'a> {
-    state: &'a State,
-    users: OnceCell<BTreeMap<IpAddr, Vec<(&'a Name, &'a VnicSettings)>>>,
-}
-
-impl<'a> Gateways<'a> {
-    pub fn new(state: &'a State) -> Self {
-        Self { state, users: OnceCell::new() }
-    }
-
-    /// A router's profile has the address of a gateway on purpose. In any other profile, it is a mistake.
-    pub fn check(&self, before: Option<&Profile>, profile: &Profile) -> Vec<Disruption> {
-        let mut warnings = Vec::new();
-        for vnic in profile.vnics.values() {
-            let previous = before.and_then(|before| before.vnics.get(&vnic.name));
-            let is_new = |address: &&HostAddress| previous.is_none_or(|old| !old.addresses.contains(address));
-            for ip in vnic.addresses.iter().filter(is_new).map(|address| address.ip()) {
-                let is_near = |other: &VnicSettings| other.lan == vnic.settings.lan && other.vlan == vnic.settings.vlan;
-                if let Some((user, _)) = self.users().get(&ip).into_iter().flatten().find(|(_, other)| is_near(other)) {
-                    let name = &profile.name;
-                    let text = format!(
-                        "{ip} is the gateway of profile {user}; use another address, unless {name} is that router"
-                    );
-                    warnings.push(warning(
-                        adapter_name(name, AdapterKind::Vnic, &vnic.name),
-                        Reason::AddressIsGateway,
-                        text,
-                    ));
-                }
+/// A router's profile has the address of a gateway on purpose. In any other profile, it is a mistake.
+pub(super) fn check_gateways(state: &State, before: Option<&Profile>, profile: &Profile) -> Vec<Disruption> {
+    let mut warnings = Vec::new();
+    for vnic in profile.vnics.values() {
+        let previous = before.and_then(|before| before.vnics.get(&vnic.name));
+        let is_new = |address: &&HostAddress| previous.is_none_or(|old| !old.addresses.contains(address));
+        for ip in vnic.addresses.iter().filter(is_new).map(|address| address.ip()) {
+            let uses_it = |other: &VnicSettings| {
+                let is_near = other.lan == vnic.settings.lan && other.vlan == vnic.settings.vlan;
+                is_near && other.routes.iter().any(|route| route.gateway() == Some(ip))
+            };
+            let mut users = state.routing_through(ip);
+            if let Some(user) = users.find(|user| user.vnics.values().any(|other| uses_it(&other.settings))) {
+                let (name, user) = (&profile.name, &user.name);
+                let text =
+                    format!("{ip} is the gateway of profile {user}; use another address, unless {name} is that router");
+                warnings.push(warning(
+                    adapter_name(name, AdapterKind::Vnic, &vnic.name),
+                    Reason::AddressIsGateway,
+                    text,
+                ));
             }
         }
-        warnings
     }
-
-    fn users(&self) -> &BTreeMap<IpAddr, Vec<(&'a Name, &'a VnicSettings)>> {
-        self.users.get_or_init(|| {
-            let mut users: BTreeMap<IpAddr, Vec<_>> = BTreeMap::new();
-            for (name, stored) in self.state.profiles() {
-                for settings in stored.value.vnics.values().map(|vnic| &vnic.settings) {
-                    for gateway in settings.routes.iter().filter_map(|route| route.gateway()) {
-                        users.entry(gateway).or_default().push((name, settings));
-                    }
-                }
-            }
-            users
-        })
-    }
+    warnings
 }
 
 /// A vNIC's address, or the first address of a pool's range.
