@@ -50,7 +50,7 @@ fn a_file_formats_and_deploys_once_and_does_not_undo_a_takeover() -> Result<()> 
         let site =
             Site { profile: "shop".to_owned(), address: [10, 70, 0, 10].into(), medium: array.medium("shop", 1) };
         site.wait_for_starts(lab, &["s1"])?;
-        is_refused(apply(lab, &cli, "[lan.other]", "--prune"), "profile shop is deployed")?;
+        is_refused(apply(lab, &cli, "[lan.other]", "--prune"), "undeploy it first; nothing was changed")?;
         ensure!(complete(lab, &cli, "vnic show sh")? == "shop/www", "the shell does not know the vNIC");
         ensure!(cli.run("profile logs shop")?.contains("formatting the blank LUN 1"), "the format is not logged");
         let plan = cli.run("profile update shop --mount data,vhba=hba0,lun=3,format=ext4 --dry-run")?;

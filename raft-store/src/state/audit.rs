@@ -91,9 +91,10 @@ impl State {
         self.record.audit.iter().any(|entry| entry.resource == "cluster" && entry.summary.contains(SETS_GRACE))
     }
 
-    pub fn has_refused_since(&self, actor: &str, time: UnixMillis) -> bool {
-        let mut recent = self.record.audit.iter().rev().take_while(|entry| entry.at >= time);
-        recent.any(|entry| entry.is_refusal() && entry.actor == actor)
+    /// The summaries of the actor's refused calls, newest first.
+    pub fn refusals_since(&self, actor: &str, time: UnixMillis) -> impl Iterator<Item = &str> {
+        let recent = self.audit().rev().take_while(move |entry| entry.at >= time);
+        recent.filter(move |entry| entry.is_refusal() && entry.actor == actor).map(|entry| entry.summary.as_str())
     }
 
     fn has_many_refusals(&self, now: UnixMillis) -> bool {

@@ -54,6 +54,8 @@ pub const CALLS: &[Call] = &[
     answers("LanService/DeleteLan", r#"{"name": "lans/alpha", "requestId": "once"}"#, &[("/outcome/replayed", "null")]),
     answers("LanService/DeleteLan", r#"{"name": "lans/alpha", "requestId": "once"}"#, &[("/outcome/replayed", "true")]),
     refuses("LanService/GetLan", r#"{"name": "lans/alpha"}"#, &["there is no LAN 'alpha'", "ErrorInfo", "RESOURCE_NOT_FOUND", "lans/alpha"]),
+    refuses("ConfigurationService/ApplyConfiguration", r#"{"changes": [{"createLan": {"lanId": "alpha"}}, {"delete": {"name": "lans/prod"}}]}"#, &["RESOURCE_IN_USE"]),
+    answers("ConfigurationService/ApplyConfiguration", r#"{"changes": [{"createLan": {"lanId": "alpha"}}], "validateOnly": true}"#, &[("/outcome/effects/0/resource", r#""lans/alpha""#)]),
     refuses("LanService/DeleteLan", r#"{"name": "lans/prod"}"#, &["ErrorInfo", "PreconditionFailure", "templates/web"]),
     refuses("LanService/CreateLan", r#"{"lanId": "No Name", "lan": {}}"#, &["BadRequest", "lan_id"]),
 

@@ -27,7 +27,9 @@ fn may(role: &str, service: &str, method: &str) -> bool {
         _ => &[],
     };
     let makes_token = role == "server-admin" && method == "CreateServerToken" || method == "CreateLoginToken";
-    reads || makes_token || role == "cluster-admin" || changes.contains(&service.trim_end_matches("Service"))
+    // Without changes.
+    let applies = method == "ApplyConfiguration";
+    reads || applies || makes_token || role == "cluster-admin" || changes.contains(&service.trim_end_matches("Service"))
 }
 
 fn expected_refusal(caller: &str, service: &str, method: &str) -> Option<Code> {
@@ -118,7 +120,16 @@ fn a_revocation_holds_at_once_on_open_streams_too_and_the_audit_trail_has_the_na
             anna.run(&as_anna(&format!("lan create lan-{number}")))?;
             Ok(lab.log("watch")?.contains("lan-"))
         })?;
+        let file = lab.run_dir().join("anna.toml");
+        let apply = |text: &str| {
+            std::fs::write(&file, text)?;
+            anna.run(&as_anna(&format!("apply -f {}", file.display())))
+        };
+        let is_denied = |text: &str, role: &str| apply(text).is_err_and(|error| format!("{error:#}").contains(role));
+        ensure!(is_denied("[lan.edge]\n[profile.web]", "server-admin"), "a network admin has created a profile");
+        apply("[lan.edge]")?;
         root.run("user update anna --role viewer")?;
+        ensure!(is_denied("[lan.other]", "network-admin"), "a viewer has created a LAN");
         anna.must_fail(&as_anna("lan delete lan-1"), "network-admin")?;
         root.run("user delete anna")?;
         ensure!(!watch.wait(ENDS_WITHIN)?.success() && lab.log("watch")?.contains("revoked"), "{}", lab.log("watch")?);

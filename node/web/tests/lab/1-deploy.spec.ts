@@ -57,7 +57,7 @@ test("profiles move by drag and drop, by keyboard, and by evacuation", async ({ 
   await expect(ui.getByRole("heading", { name: "Profile web-1" })).toBeFocused();
   for (const key of ["Tab", "Tab", "Enter", "ArrowDown"]) await ui.keyboard.press(key);
   await expect(ui.getByRole("region", { name: "Plan" })).toContainText("s1");
-  for (const key of ["Tab", "Tab", "Enter"]) await ui.keyboard.press(key);
+  for (const key of ["Tab", "Tab", "Tab", "Enter"]) await ui.keyboard.press(key);
   await expect(server(ui, "s1")).toContainText("web-1eth0");
 
   await open(ui, "fabric/servers/s1");

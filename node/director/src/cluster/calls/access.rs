@@ -64,10 +64,9 @@ impl Cluster {
     pub async fn note_refusal(&self, caller: String, refused: Refused<'_>) {
         self.security().count(Refusal::Denied);
         let Refused { method, mut resource, address } = refused;
-        let is_read = is_read(method);
-        let call = if is_read { "" } else { method };
-        let now = self.core().consensus.cluster_time();
-        let is_noted = is_read && self.local_state().has_refused_since(&caller, now.saturating_sub(READS_NOTED_EVERY));
+        let call = if is_read(method) { "" } else { method };
+        let since = self.core().consensus.cluster_time().saturating_sub(READS_NOTED_EVERY);
+        let is_noted = is_read(method) && self.local_state().refusals_since(&caller, since).any(is_read);
         if is_noted || !self.core().refused.due(&format!("{caller} {call}"), std::time::Instant::now()) {
             return;
         }
