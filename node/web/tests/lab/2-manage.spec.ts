@@ -143,6 +143,6 @@ test("a vNIC is restricted, and its LAN limited", async ({ ui }) => {
   await press(ui, "Edit");
   await ui.getByText("More settings").click();
   await fill(ui, { "Allowed VLANs": "4000" });
-  await expect(ui.getByRole("dialog")).toContainText("web-1/vnics/eth0");
+  await expect(ui.getByRole("dialog").getByRole("link", { name: "vNIC web-1/eth0" })).toBeVisible();
   await press(ui, "Cancel");
 });
