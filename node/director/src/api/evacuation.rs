@@ -76,8 +76,8 @@ impl Api {
         Ok(v1::RefillServerResponse { task: self.group_moves(head, &server, &moves, begin).await?, moves, outcome })
     }
 
-    /// Marks the server, and begins the moves. Returns them, and the outcome of the mark with the warnings about the
-    /// final result.
+    /// Marks the server, and begins the moves. Returns them, and the outcome of the mark. The warnings are about the
+    /// final result, and one about a moved profile is listed with its move.
     async fn relocate(
         &self,
         head: &ChangeHead,
@@ -110,7 +110,11 @@ impl Api {
             }
             return Err(refusal);
         }
-        mark.warnings.extend(room.run(self.cluster.core(), &begun.events));
+        for warning in room.run(self.cluster.core(), &begun.events) {
+            let own_move = begun.moves.iter_mut().find(|started| started.profile == warning.resource);
+            let outcome = own_move.and_then(|started| started.outcome.as_mut());
+            outcome.map_or(&mut mark.warnings, |outcome| &mut outcome.warnings).push(warning);
+        }
         Ok((begun.moves, Some(head.outcome(mark))))
     }
 
