@@ -14,12 +14,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use twinrail_failover::Moment;
-use twinrail_proto::domain::{
-    AdapterId, AdminState, Epoch, Name, Profile, Resource, ResourceKind, Revision, UnixMillis, Vnic,
-};
+use twinrail_proto::domain::{AdapterId, AdminState, Epoch, Name, Resource, ResourceKind, Revision, UnixMillis, Vnic};
 use twinrail_raft_store::state::{Change, Event, State};
 
 use crate::reports::Reports;
+use crate::served::Served;
 use crate::{Admitted, Effect};
 
 /// The time between notifying a server that its vNIC has another home, and removing the vNIC here. By then the server
@@ -47,9 +46,11 @@ pub struct Enforcement {
     qos_revision: Revision,
     /// The last value of [`State::grace_revision`].
     grace_revision: Revision,
-    /// For each bound profile, the servers that have it in their assignment. Kept because an event has only the new
-    /// binding.
-    bound: BTreeMap<Name, Vec<Name>>,
+    /// By bound profile, as of its last event. The state may be newer, and a table may have been built from any version in
+    /// between.
+    bound: BTreeMap<Name, Served>,
+    /// The servers whose assignments have changed although no table has.
+    to_notify: BTreeSet<Name>,
     under_way: Option<UnderWay>,
     /// Table numbers: the newest published, the one that the vHBAs use, and the one at the last [`Effect::Settled`].
     published: u64,
@@ -91,6 +92,7 @@ impl Enforcement {
             qos_revision: Revision(0),
             grace_revision: Revision(0),
             bound: BTreeMap::new(),
+            to_notify: BTreeSet::new(),
             under_way: None,
             published: 0,
             adopted: 0,
@@ -135,7 +137,7 @@ impl Enforcement {
         }
         let Some(changes) = changes else {
             let profiles = state.profiles().values().map(|it| &it.value);
-            self.bound = profiles.filter_map(|it| Some((it.name.clone(), servers_of(it)?))).collect();
+            self.bound = profiles.filter_map(|it| Some((it.name.clone(), Served::of(it)?))).collect();
             return self.republish();
         };
         changes.into_iter().for_each(|it| self.on_change(it, state));
@@ -149,7 +151,7 @@ impl Enforcement {
             (ResourceKind::Server, _) => self.touch([key.name.clone()]),
             (ResourceKind::Lan | ResourceKind::San | ResourceKind::AccessList, _) => self.touch([]),
             (ResourceKind::Profile, Some(Resource::Profile(profile))) => {
-                self.rebind(&key.name, servers_of(profile));
+                self.rebind(&key.name, Served::of(profile));
             }
             (ResourceKind::Profile, _) => self.rebind(&key.name, None),
             (ResourceKind::Failover, Some(Resource::Failover(receipt))) if *change == Change::Created => {
@@ -167,14 +169,15 @@ impl Enforcement {
         }
     }
 
-    fn rebind(&mut self, profile: &Name, servers: Option<Vec<Name>>) {
-        let before = match &servers {
-            Some(servers) => self.bound.insert(profile.clone(), servers.clone()),
-            None => self.bound.remove(profile),
-        };
-        if servers.is_some() || before.is_some() {
-            self.touch(servers.into_iter().chain(before).flatten());
+    fn rebind(&mut self, profile: &Name, after: Option<Served>) {
+        let before = self.bound.remove(profile);
+        let servers = before.iter().chain(&after).flat_map(Served::servers).cloned();
+        if before == after {
+            self.to_notify.extend(servers);
+        } else {
+            self.touch(servers);
         }
+        self.bound.extend(after.map(|served| (profile.clone(), served)));
     }
 
     fn touch(&mut self, servers: impl IntoIterator<Item = Name>) {
@@ -211,6 +214,9 @@ impl Enforcement {
             Touched::Nothing => {
                 if self.applied > self.enforced {
                     self.waiting.insert(self.published, self.applied);
+                }
+                if !self.to_notify.is_empty() {
+                    effects.push(Effect::NotifyAgents(Some(std::mem::take(&mut self.to_notify))));
                 }
                 return;
             }
@@ -250,9 +256,4 @@ impl Enforcement {
         effects.push(Effect::NotifyAgents(Some(servers.collect())));
         effects.extend(new.flat_map(|(&id, it)| self.reports.admitted(id, it)).map(Effect::Serving));
     }
-}
-
-fn servers_of(profile: &Profile) -> Option<Vec<Name>> {
-    let binding = profile.binding.as_ref()?;
-    Some([&binding.server].into_iter().chain(binding.prepared.as_ref().map(|it| &it.server)).cloned().collect())
 }

@@ -52,6 +52,7 @@ mod releases;
 mod renewals;
 pub mod repair;
 mod reports;
+mod served;
 pub mod shutdown;
 mod spares;
 #[cfg(test)]
@@ -77,5 +78,6 @@ pub use permits::{LastPermit, LastPermits, PermitGrant};
 pub use ports::{PortChange, Seen};
 pub use renewals::{Lease, Renewal};
 pub use reports::{Admitted, Report, Serving};
+pub use served::Served;
 pub use spares::{LostServers, fleet, refusal};
 pub use world::{Quorum, Trouble, Troubles, World};

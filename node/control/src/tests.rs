@@ -217,6 +217,18 @@ fn a_server_hears_of_a_new_home_before_the_old_one_drops_its_vnic() {
 }
 
 #[test]
+fn a_change_that_no_table_shows_is_only_told_to_the_server() {
+    let mut bench = Bench::new();
+    let profile = bench.state.adapter(bench.vnic).unwrap().0.clone();
+    let mut application = profile.application;
+    application.settings.maintenance = true;
+    let update =
+        Operation::UpdateProfile { name: profile.name, application, description: profile.description, if_match: None };
+    let changes = apply(&mut bench.state, update);
+    assert_eq!(bench.applied(&changes), [Effect::NotifyAgents(Some([name("s1")].into()))]);
+}
+
+#[test]
 fn a_leader_trusts_the_silence_of_servers_only_after_leading_a_majority_for_a_while() {
     let mut bench = Bench::new();
     let hears_all_after = |bench: &mut Bench, ms| {

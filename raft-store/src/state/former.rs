@@ -67,8 +67,7 @@ impl State {
                 paths(name, vnics, vhbas).collect()
             }
             Operation::UpdateTemplate { template, .. } if template.mode == TemplateMode::Updating => {
-                let profiles = self.record.profiles.values().map(|it| &it.value);
-                let profiles = profiles.filter(|profile| profile.template.as_ref() == Some(&template.name));
+                let profiles = self.members_of(&template.name).map(|name| &self.record.profiles[name].value);
                 profiles.flat_map(|profile| missing(profile, template)).collect()
             }
             _ => Vec::new(),

@@ -23,6 +23,8 @@ pub(super) struct Index {
     pub policy_users: Users<Name>,
     /// Template → its profiles.
     pub members: Users<Name>,
+    /// Profile → the profiles that start after it.
+    pub dependents: Users<Name>,
     pub addresses: Users<IpAddr>,
     pub gateways: Users<IpAddr>,
     pub reservations: Shared<Reservations>,
@@ -48,6 +50,7 @@ impl Index {
         add(&mut self.occupants, occupied(profile).cloned(), profile);
         add(&mut self.policy_users, policies_in_use(profile).cloned(), profile);
         add(&mut self.members, profile.template.clone(), profile);
+        add(&mut self.dependents, profile.application.settings.after.iter().cloned(), profile);
         add(&mut self.addresses, addresses(profile), profile);
         add(&mut self.gateways, gateways(profile), profile);
         for vnic in profile.vnics.values() {
@@ -65,6 +68,7 @@ impl Index {
         remove(&mut self.occupants, occupied(profile).cloned(), profile);
         remove(&mut self.policy_users, policies_in_use(profile).cloned(), profile);
         remove(&mut self.members, profile.template.clone(), profile);
+        remove(&mut self.dependents, profile.application.settings.after.iter().cloned(), profile);
         remove(&mut self.addresses, addresses(profile), profile);
         remove(&mut self.gateways, gateways(profile), profile);
         for vnic in profile.vnics.values() {
@@ -114,6 +118,7 @@ pub(super) fn indexed_alike(before: &Profile, after: &Profile) -> bool {
         && vnics(before) == vnics(after)
         && vhbas(before) == vhbas(after)
         && before.template == after.template
+        && before.application.settings.after == after.application.settings.after
         && addresses(before).eq(addresses(after))
         && gateways(before).eq(gateways(after))
         && policies_in_use(before).eq(policies_in_use(after))

@@ -5,13 +5,25 @@ use crate::state::index::Index;
 
 pub(super) fn check(state: &State) -> Vec<String> {
     let fresh = Index::build(&state.record);
-    let Index { adapters, occupants, macs, wwns, answers, policy_users, members, addresses, gateways, reservations } =
-        &state.index;
+    let Index {
+        adapters,
+        occupants,
+        macs,
+        wwns,
+        answers,
+        policy_users,
+        members,
+        dependents,
+        addresses,
+        gateways,
+        reservations,
+    } = &state.index;
     let parts = [
         ("adapters", *adapters == fresh.adapters),
         ("occupants", *occupants == fresh.occupants),
         ("policy users", *policy_users == fresh.policy_users),
         ("members", *members == fresh.members),
+        ("dependents", *dependents == fresh.dependents),
         ("addresses", *addresses == fresh.addresses),
         ("gateways", *gateways == fresh.gateways),
         ("reservations", *reservations == fresh.reservations),

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use twinrail_proto::domain::{Name, Profile, Revision, Template, TemplateMode};
 
-use super::checks::{check_adapter_count, check_unused, invalid};
+use super::checks::{check_adapter_count, invalid};
 use super::{applications, vhbas, vnics};
 use crate::state::draft::Draft;
 use crate::state::stored_resource::StoredResource;
@@ -81,7 +81,8 @@ pub(super) fn delete(draft: &mut Draft<'_>, name: &Name, if_match: Option<Revisi
     if let Some(binding) = &draft.require::<Profile>(name)?.binding {
         return Err(Rejection::StillBound { profile: name.clone(), server: binding.server.clone() });
     }
-    check_unused(draft, &Profile::key(name))?;
+    let dependents = draft.index().dependents.get(name).into_iter().flatten();
+    draft.check_unreferenced(Profile::key(name), dependents.map(|dependent| Profile::key(dependent).to_string()))?;
     draft.remove::<Profile>(name);
     Ok(())
 }

@@ -4,7 +4,7 @@ use tokio::time::Instant;
 use twinrail_control::moves;
 use twinrail_proto::domain::{PendingRelease, Revision, TemplateMode};
 use twinrail_proto::grpc::v1::{Disruption, Reason};
-use twinrail_raft_store::state::{Applied, MoveStep, Operation, Rejection};
+use twinrail_raft_store::state::{Applied, MoveStep, Operation, Premise, Rejection};
 
 use super::assess::{Mode, assess};
 use super::impact::Impact;
@@ -76,6 +76,12 @@ async fn call_guarded(
     {
         return Ok(Checked { applied: cluster.call(request, deadline).await?, ..Checked::default() });
     }
+    if let Some(premise) = premise_if_harmless(cluster, &request) {
+        match cluster.call(LeaderRequest { premise: Some(premise), ..request.clone() }, deadline).await {
+            Err(CallError::Rejected(Rejection::PlanOutdated { .. })) => {}
+            answer => return Ok(Checked { applied: answer?, ..Checked::default() }),
+        }
+    }
     // A caller with a premise makes its own plan again.
     let may_repeat = request.premise.is_none();
     loop {
@@ -86,6 +92,21 @@ async fn call_guarded(
             answer => return answer,
         }
     }
+}
+
+/// The impact of these changes depends only on their profile. So this director's own state, which may be outdated, can show
+/// that there is none: the premise refuses the commit if the profile is no longer the same.
+fn premise_if_harmless(cluster: &Cluster, request: &LeaderRequest) -> Option<Premise> {
+    use Operation::*;
+    let Intent::Apply(operation @ (UpdateProfile { .. } | UpdateVnic { .. } | UpdateVhba { .. })) = &request.intent
+    else {
+        return None;
+    };
+    let state = cluster.local_state();
+    let premise =
+        state.unchanged_since(state.revision()).filter(|_| !request.validate_only && request.premise.is_none())?;
+    let preview = state.preview(&cluster.core().consensus.own_command(state.with_former(operation.clone()))).ok()?;
+    Impact::of(&state, &preview.events).disrupts_nothing().then_some(premise)
 }
 
 /// The commit is refused if a resource that it changes is no longer the one that was checked.

@@ -82,6 +82,11 @@ impl Impact {
         impact
     }
 
+    pub fn disrupts_nothing(mut self) -> bool {
+        self.servers.retain(|_, server| !server.is_empty());
+        self == Self::default()
+    }
+
     /// The same release, once the application has stopped.
     pub fn after_stop(mut self) -> Self {
         self.servers.values_mut().for_each(|it| it.stops_first = None);
