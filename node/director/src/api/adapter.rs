@@ -146,6 +146,26 @@ impl FromStr for Cursor {
     }
 }
 
+impl<M: prost::Message + prost::Name + Default + Clone> Update<M> {
+    pub fn of_adapter<T: AdapterResource<Message = M>>(
+        message: M,
+        mask: Option<&FieldMask>,
+    ) -> Result<(Address, Self), Status> {
+        let at = Path::Root(T::FIELD);
+        checked(|problems| {
+            let (name, etag) = T::addressed(&message);
+            let address = read_address(T::KIND, (name, &at.field("name")), (etag, &at.field("etag")), problems);
+            if mask.is_none() {
+                // Only for what is wrong with it, so that all problems are told at once.
+                T::read(message.clone(), &at, problems);
+            }
+            let address = address?;
+            let update = Self::read(message, mask, address.if_match, problems);
+            Some((address, update?))
+        })
+    }
+}
+
 impl Api {
     pub(crate) async fn list_adapters<T: AdapterResource>(
         &self,

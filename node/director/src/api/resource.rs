@@ -196,6 +196,22 @@ pub fn event_of<'a, T: ReadableResource>(applied: &'a Applied, name: &Name) -> O
     Some((found.resource.as_ref().and_then(T::of), event::stamp(found)))
 }
 
+impl<M: prost::Message + prost::Name + Default + Clone> Update<M> {
+    pub fn of_resource<T: UpdatableResource<Message = M>>(
+        message: M,
+        mask: Option<&FieldMask>,
+    ) -> Result<(Name, Self), Status> {
+        let at = Path::Root(T::FIELD);
+        checked(|problems| {
+            let (name, etag) = T::addressed(&message);
+            let name = parse_reference(T::KIND, name, &at.field("name"), problems);
+            let if_match = parse_etag(etag, &at.field("etag"), problems);
+            let update = Self::read(message, mask, if_match?, problems);
+            name.zip(update)
+        })
+    }
+}
+
 impl Api {
     pub(crate) async fn get<T: ReadableResource>(
         &self,

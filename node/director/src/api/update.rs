@@ -11,14 +11,12 @@ use prost_types::FieldMask;
 use tokio::sync::{Mutex as AsyncMutex, OwnedMutexGuard};
 use tokio::time::timeout_at;
 use tonic::{Code, Status};
-use twinrail_proto::domain::{self, Revision};
-use twinrail_proto::grpc::convert::{FieldError, Path, Problems, parse_etag, parse_reference};
+use twinrail_proto::domain::Revision;
+use twinrail_proto::grpc::convert::{FieldError, Problems};
 use twinrail_proto::grpc::update::Scope;
 use twinrail_raft_store::state::{Operation, State};
 
-use super::adapter::{AdapterResource, Address, read_address};
 use super::call::ChangeHead;
-use super::resource::{UpdatableResource, checked};
 use super::{Api, status};
 use crate::cluster::calls::leader::digest;
 
@@ -51,38 +49,6 @@ impl<M: Message + Name + Default + Clone> Update<M> {
         );
         let kept = scope.kept_fields(&sent);
         Some(Self { sent, scope, kept, if_match, asked, optimistic: AtomicBool::new(true) })
-    }
-
-    pub fn of_resource<T: UpdatableResource<Message = M>>(
-        message: M,
-        mask: Option<&FieldMask>,
-    ) -> Result<(domain::Name, Self), Status> {
-        let at = Path::Root(T::FIELD);
-        checked(|problems| {
-            let (name, etag) = T::addressed(&message);
-            let name = parse_reference(T::KIND, name, &at.field("name"), problems);
-            let if_match = parse_etag(etag, &at.field("etag"), problems);
-            let update = Self::read(message, mask, if_match?, problems);
-            name.zip(update)
-        })
-    }
-
-    pub fn of_adapter<T: AdapterResource<Message = M>>(
-        message: M,
-        mask: Option<&FieldMask>,
-    ) -> Result<(Address, Self), Status> {
-        let at = Path::Root(T::FIELD);
-        checked(|problems| {
-            let (name, etag) = T::addressed(&message);
-            let address = read_address(T::KIND, (name, &at.field("name")), (etag, &at.field("etag")), problems);
-            if mask.is_none() {
-                // Only for what is wrong with it, so that all problems are told at once.
-                T::read(message.clone(), &at, problems);
-            }
-            let address = address?;
-            let update = Self::read(message, mask, address.if_match, problems);
-            Some((address, update?))
-        })
     }
 
     pub fn sent(&self) -> &M {
