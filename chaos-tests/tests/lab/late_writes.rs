@@ -74,7 +74,18 @@ fn an_earlier_filter_is_reported_or_overtaken(lab: &Lab, cli: &Cli, export: &str
     lab.script("d1", &format!("tc filter del dev san0 egress prio 1 || true; {}", add(1)))?;
     wait_until(WITHIN, "the report of the bypassed gate", lacks_gate)?;
     lab.script("d1", &format!("{}; tc filter del dev san0 egress prio 1", add(2)))?;
-    wait_until(WITHIN, "the gate to overtake the filter", || Ok(!lacks_gate()?))
+    wait_until(WITHIN, "the gate to overtake the filter", || Ok(!lacks_gate()?))?;
+    // If d1 hung before the others know that, they would wait for an operator.
+    wait_for_gate_report(lab, false)
+}
+
+fn wait_for_gate_report(lab: &Lab, is_missing: bool) -> Result<()> {
+    for director in ["d2", "d3"] {
+        lab.cli(director)?.wait_until("cluster show", WITHIN, |cluster| {
+            cluster["directors"].to_string().contains("NO_LEASE_GATE") == is_missing
+        })?;
+    }
+    Ok(())
 }
 
 /// Begins while d1 is paused.
@@ -83,10 +94,7 @@ fn without_a_gate_the_takeover_waits(lab: &mut Lab, cli: &Cli) -> Result<()> {
     lab.script("d1", "tc qdisc del dev san0 clsact; tc qdisc add dev san0 ingress")?;
     lab.resume("d1")?;
     wait_until(WITHIN, "the move back to d1", || Ok(cli.run(&format!("vhba move {VHBA} --to d1 --wait")).is_ok()))?;
-    for director in ["d2", "d3"] {
-        lab.cli(director)?
-            .wait_until("cluster show", WITHIN, |cluster| cluster["directors"].to_string().contains("NO_LEASE_GATE"))?;
-    }
+    wait_for_gate_report(lab, true)?;
     lab.power_cut("d1")?;
     of_d2.wait_for_vhba(VHBA, WITHIN, |vhba| {
         vhba.session.iter().any(|session| session.problem.contains("confirm-off d1"))
