@@ -238,7 +238,7 @@ pub enum Operation {
         policy: QosPolicy,
         if_match: Option<Revision>,
     },
-    /// As `UpdateQosPolicy`, but the description also keeps its value.
+    /// As `UpdateQosPolicy`, but the description also keeps its value. Only releases before 0.6 propose it.
     UpdateQosRates {
         policy: QosPolicy,
         if_match: Option<Revision>,

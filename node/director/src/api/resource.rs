@@ -282,14 +282,6 @@ impl Api {
         {
             head = head.requiring(roles);
         }
-        // Programs that adjust a policy's rates at a high frequency need not take turns.
-        if T::KIND == ResourceKind::QosPolicy
-            && let Some((message, if_match)) = update.without_description()
-            && let Operation::UpdateQosPolicy { policy, if_match } = read(message, if_match)?
-        {
-            let operation = Operation::UpdateQosRates { policy, if_match };
-            return self.change_resource::<T>(&head, name, Intent::Apply(operation)).await;
-        }
         let _turn = self.turns.take(resource_name(T::KIND, &name), &update, &head).await;
         loop {
             let (head, operation) = self.merge(&head, &update, present, read).await?;

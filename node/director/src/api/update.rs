@@ -27,8 +27,8 @@ const APPLIED_WITHIN: Duration = Duration::from_millis(100);
 pub struct Update<M> {
     sent: M,
     scope: Scope,
-    /// See [`Scope::kept_fields`].
-    kept: Option<Vec<String>>,
+    /// Whether the result does not depend on the resource as it is.
+    is_complete: bool,
     if_match: Option<Revision>,
     /// The same however often it comes, whatever the resource is by then.
     asked: u64,
@@ -47,8 +47,8 @@ impl<M: Message + Name + Default + Clone> Update<M> {
         let asked = digest(
             &[scope.asked(&sent).encode_to_vec(), mask.map(Message::encode_to_vec).unwrap_or_default()].concat(),
         );
-        let kept = scope.kept_fields(&sent);
-        Some(Self { sent, scope, kept, if_match, asked, optimistic: AtomicBool::new(true) })
+        let is_complete = scope.is_complete(&sent);
+        Some(Self { sent, scope, is_complete, if_match, asked, optimistic: AtomicBool::new(true) })
     }
 
     pub fn sent(&self) -> &M {
@@ -66,17 +66,7 @@ impl<M: Message + Name + Default + Clone> Update<M> {
 
     /// The head under which it is made: what the client asked for does not depend on what the resource is just now.
     pub fn head(&self, head: &ChangeHead) -> ChangeHead {
-        if self.is_complete() { head.clone() } else { head.clone().asking(self.asked) }
-    }
-
-    /// Whether the result does not depend on the resource as it is.
-    fn is_complete(&self) -> bool {
-        self.kept.as_ref().is_some_and(Vec::is_empty)
-    }
-
-    /// The message and its etag, if the description is all that it takes from the resource as it is.
-    pub fn without_description(&self) -> Option<(M, Option<Revision>)> {
-        (self.kept.as_deref()? == ["description"]).then(|| (self.sent.clone(), self.if_match))
+        if self.is_complete { head.clone() } else { head.clone().asking(self.asked) }
     }
 
     pub fn applied_to(&self, present: &M) -> Result<M, Status> {
@@ -94,7 +84,7 @@ impl<M: Message + Name + Default + Clone> Update<M> {
 
     /// Whether a concurrent change came between the read and the update, and there is time to retry.
     pub fn try_again(&self, head: &ChangeHead, status: &Status) -> bool {
-        !self.is_complete() && self.if_match.is_none() && status.code() == Code::Aborted && head.in_time()
+        !self.is_complete && self.if_match.is_none() && status.code() == Code::Aborted && head.in_time()
     }
 }
 
@@ -108,7 +98,7 @@ impl Turns {
     where
         M: Message + Name + Default + Clone,
     {
-        if update.is_complete() {
+        if update.is_complete {
             return None;
         }
         self.wait_for(resource, head).await
@@ -138,7 +128,7 @@ impl Api {
         present: impl Fn(&State) -> Result<(M, Revision), Status>,
         read: impl Fn(M, Option<Revision>) -> Result<Operation, Status>,
     ) -> Result<(ChangeHead, Operation), Status> {
-        if update.is_complete() {
+        if update.is_complete {
             return Ok((head.clone(), read(update.sent.clone(), update.if_match)?));
         }
         // The first attempt saves the quorum round of a read. If its base is stale, the leader rejects the etag.

@@ -70,17 +70,17 @@ impl Scope {
         merged.transcode_to().expect("a message decodes by its own descriptor")
     }
 
-    /// The top-level fields whose result may depend on the resource as it is. `None` if the mask names fields.
-    pub fn kept_fields<M: Message + Name>(&self, sent: &M) -> Option<Vec<String>> {
+    /// Whether the result is certainly the same, whatever the resource is now.
+    pub fn is_complete<M: Message + Name>(&self, sent: &M) -> bool {
         if matches!(self, Self::Named(_)) {
-            return None;
+            return false;
         }
         let sent = dynamic(sent);
         let merge = FIELDS.merge_of(&sent, self);
         let is_kept = |field: &FieldDescriptor| {
             if sent.has_field(field) { merge.keeps_part_of(field) } else { merge.keeps(field) }
         };
-        Some(sent.descriptor().fields().filter(is_kept).map(|field| field.name().to_owned()).collect())
+        !sent.descriptor().fields().any(|field| is_kept(&field))
     }
 
     /// What an update asks for, without what the client has read beside it: the same when it is repeated later.

@@ -174,14 +174,14 @@ fn a_client_that_knows_a_field_can_clear_it() {
 #[test]
 fn an_update_needs_the_present_resource_only_for_the_fields_that_it_keeps() {
     let policy = |description: &str| v1::QosPolicy { description: description.into(), ..Default::default() };
-    assert_eq!(Scope::Known.kept_fields(&policy("")).unwrap(), ["description"]);
-    assert_eq!(Scope::Known.kept_fields(&policy("gold")), Some(Vec::new()));
+    assert!(!Scope::Known.is_complete(&policy("")));
+    assert!(Scope::Known.is_complete(&policy("gold")));
     let template = v1::Template {
         vnics: [("a".into(), Default::default())].into(),
         on_failure: 1,
         own_network: true,
         ..Default::default()
     };
-    assert!(Scope::Known.kept_fields(&template).unwrap().contains(&"vnics".to_owned()));
-    assert_eq!(Scope::Whole.kept_fields(&template), Some(Vec::new()));
+    assert!(!Scope::Known.is_complete(&template));
+    assert!(Scope::Whole.is_complete(&template));
 }
