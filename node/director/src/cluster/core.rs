@@ -9,7 +9,7 @@ use twinrail_common::config::DirectorConfig;
 use twinrail_common::link::{Identity, Links};
 use twinrail_common::telemetry::log_throttle::LogThrottle;
 use twinrail_failover::Moment;
-use twinrail_proto::domain::Name;
+use twinrail_proto::domain::{Name, Revision};
 use twinrail_proto::grpc::v1::Problem;
 use twinrail_raft_store::store::{Counters, StateView};
 
@@ -19,7 +19,9 @@ use crate::machine::control::SharedControl;
 use crate::machine::frame_path::FramePath;
 use crate::machine::members::Members;
 use crate::machine::vhba::Vhbas;
+use crate::raft::calls::CallError;
 use crate::raft::consensus::Consensus;
+use crate::raft::rounds::Rounds;
 use crate::reports::handle::Reports;
 
 pub type SharedCore = Arc<Core>;
@@ -62,6 +64,8 @@ pub struct Handles {
     pub links: Links,
     /// To the leaders that this director asks.
     pub lines: Lines,
+    /// The revisions that linearizable reads wait for. No answer: no leader has confirmed one.
+    pub reads: Rounds<(), Result<Revision, CallError>>,
     pub frames: Arc<dyn FramePath>,
     /// The vHBAs of which this director is the home.
     pub vhbas: Arc<Vhbas>,

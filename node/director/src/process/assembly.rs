@@ -43,7 +43,7 @@ use crate::api::roll::follow_roll;
 use crate::cluster::bootstrap::bootstrap;
 use crate::cluster::bootstrap::founders::found_with_all;
 use crate::cluster::calls::bandwidth::record_link_speeds;
-use crate::cluster::calls::cluster::Cluster;
+use crate::cluster::calls::cluster::{Cluster, read_in_rounds};
 use crate::cluster::calls::leader::LeaderEndpoint;
 use crate::cluster::calls::lines::Lines;
 use crate::cluster::core::{Core, Handles, SharedCore};
@@ -71,6 +71,7 @@ use crate::monitoring::monitor::tasks::follow_tasks;
 use crate::raft::consensus::Consensus;
 use crate::raft::leadership::{hand_over, next_leader};
 use crate::raft::peers::Peers;
+use crate::raft::proposals::write_in_rounds;
 use crate::raft::{Network, RaftEndpoint, RaftSettings, compact_by_size, membership, watch_leader};
 use crate::reports::directors::{DirectorReport, DirectorReports};
 use crate::reports::handle::Reports;
@@ -198,6 +199,7 @@ impl Director {
             directors,
             ended_leadership: Mutex::default(),
             voters: tokio::sync::Mutex::default(),
+            writes: Default::default(),
         });
         let core = Arc::new(Core::from(Handles {
             own: own.name.clone(),
@@ -215,6 +217,7 @@ impl Director {
             members,
             links,
             lines: Lines::default(),
+            reads: Default::default(),
             frames,
             vhbas: Arc::new(vhbas),
             waits_for: Mutex::default(),
@@ -250,6 +253,8 @@ impl Director {
             tracing::warn!("{problem}");
         }
         self.spawn("timing", store_timing(core.consensus.clone(), core.config.timing.values()));
+        self.spawn_bulk("writes", write_in_rounds(core.consensus.clone()));
+        self.spawn_bulk("reads", read_in_rounds(core.clone()));
         self.spawn_bulk("link speeds", record_link_speeds(core.clone()));
         self.spawn_bulk("problems", watch_problems(core.clone()));
         self.spawn_bulk("dependencies", follow_dependencies(core.reports.clone(), core.state.clone()));

@@ -4,15 +4,19 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use openraft::async_runtime::WatchReceiver;
+use openraft::errors::{ClientWriteError, RaftError};
 use parking_lot::Mutex;
 use twinrail_common::clock;
 use twinrail_common::link::{Identity, Links};
 use twinrail_failover::Health;
 use twinrail_proto::domain::{Name, Revision, UnixMillis};
-use twinrail_raft_store::raft::Raft;
+use twinrail_raft_store::proposal::Proposal;
+use twinrail_raft_store::raft::{Raft, TypeConfig};
+use twinrail_raft_store::state::Outcome;
 use twinrail_raft_store::store::StateView;
 
 use super::peers::{LEFT_BEHIND, Peers, Vote};
+use super::rounds::Rounds;
 use crate::machine::control::SharedControl;
 use crate::machine::members::{Member, Members};
 use crate::reports::directors::DirectorReports;
@@ -37,7 +41,12 @@ pub struct Consensus {
     pub ended_leadership: Mutex<Option<twinrail_raft_store::raft::Vote>>,
     /// Held while the voters of the Raft group change.
     pub voters: tokio::sync::Mutex<()>,
+    /// The commands of clients and agents. Those of the leader itself do not wait for them.
+    pub writes: Rounds<Proposal, Written>,
 }
+
+/// Raft's answer to a proposal.
+pub type Written = Result<Outcome, RaftError<TypeConfig, ClientWriteError<TypeConfig>>>;
 
 impl Consensus {
     /// Who leads, as far as this director knows.

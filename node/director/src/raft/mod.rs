@@ -18,6 +18,7 @@ pub mod leadership;
 pub mod membership;
 pub mod peers;
 pub mod proposals;
+pub mod rounds;
 pub(super) mod service;
 mod settled;
 mod setup;

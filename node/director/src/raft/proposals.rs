@@ -1,18 +1,21 @@
 //! Proposals and linearizable reads on the leader, and the level that all directors can read.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::time::Duration;
 
-use openraft::errors::{ClientWriteError, ForwardReason, RaftError};
+use futures::StreamExt;
+use openraft::errors::{ClientWriteError, Fatal, ForwardReason, RaftError};
+use openraft::raft::WriteOption;
 use openraft::{LinearizerOption, ReadPolicy};
 use twinrail_control::Event;
 use twinrail_proto::domain::{Name, ResourceKind, Revision};
 use twinrail_raft_store::proposal::Proposal;
-use twinrail_raft_store::raft::TypeConfig;
+use twinrail_raft_store::raft::Raft;
 use twinrail_raft_store::state::{Applied, Change, Command, Operation, Premise, Rejection, Vocabulary};
 
 use super::calls::{Answer, CallError, Intent, NotLeader, unreadable};
-use super::consensus::Consensus;
+use super::consensus::{Consensus, Written};
 use super::peers::Vote;
 
 /// Half of what the log and a message to a follower can hold.
@@ -38,8 +41,9 @@ impl Consensus {
 
     /// Commits a command. The answer may be a rejection, which is a deterministic answer and no failure.
     pub(crate) async fn propose(&self, command: Command) -> Result<Answer, NotLeader> {
+        let is_call = command.request_id.is_some();
         // The preview of its disruptions has checked a batch already.
-        let is_unchecked = command.request_id.is_some() && command.operation.batch().is_none();
+        let is_unchecked = is_call && command.operation.batch().is_none();
         let proposal = match Proposal::new(command) {
             Ok(proposal) => proposal,
             Err(error) => return Ok(Err(CallError::Storage(format!("cannot encode the command: {error}")))),
@@ -54,14 +58,14 @@ impl Consensus {
         {
             return Ok(Err(CallError::Rejected(rejection)));
         }
-        let mut written = self.raft.client_write(proposal.clone()).await;
+        let mut written = self.write(proposal.clone(), is_call).await;
         if waits_for_majority(&written) && self.read_index().await.is_ok() {
-            written = self.raft.client_write(proposal).await;
+            written = self.write(proposal, is_call).await;
         }
         match written {
-            Ok(written) => {
-                self.note_commit(&written.data).await;
-                Ok(written.data.map_err(CallError::Rejected))
+            Ok(outcome) => {
+                self.note_commit(&outcome).await;
+                Ok(outcome.map_err(CallError::Rejected))
             }
             Err(RaftError::APIError(ClientWriteError::ForwardToLeader(_))) => Err(NotLeader),
             // With its disk gone this director ends in a moment, and the others may have what it wrote.
@@ -70,6 +74,14 @@ impl Consensus {
             }
             Err(RaftError::APIError(error)) => Ok(Err(CallError::Storage(error.to_string()))),
         }
+    }
+
+    async fn write(&self, proposal: Proposal, is_call: bool) -> Written {
+        let written = match is_call {
+            true => self.writes.join(proposal).await,
+            false => write_all(self.raft.clone(), vec![proposal]).await.pop(),
+        };
+        written.unwrap_or(Err(RaftError::Fatal(Fatal::Stopped)))
     }
 
     async fn rejection_of(&self, proposal: Proposal) -> Result<Option<Rejection>, NotLeader> {
@@ -169,7 +181,17 @@ impl Consensus {
     }
 }
 
+pub(crate) async fn write_in_rounds(consensus: Arc<Consensus>) {
+    consensus.writes.run(|proposals| write_all(consensus.raft.clone(), proposals)).await
+}
+
+/// The answers end early if Raft stops.
+async fn write_all(raft: Raft, proposals: Vec<Proposal>) -> Vec<Written> {
+    let Ok(answers) = raft.client_write_many(proposals, WriteOption::default()).await else { return Vec::new() };
+    answers.map(|answer| answer?.map(|written| written.response).map_err(RaftError::APIError)).collect().await
+}
+
 /// A leader may write from when a majority has answered it; one that was elected just now is asked to write before that.
-fn waits_for_majority<T>(written: &Result<T, RaftError<TypeConfig, ClientWriteError<TypeConfig>>>) -> bool {
+fn waits_for_majority(written: &Written) -> bool {
     matches!(written, Err(RaftError::APIError(ClientWriteError::ForwardToLeader(it))) if it.reason == ForwardReason::LeaseExpired)
 }

@@ -28,7 +28,7 @@ const LOOK_AGAIN: Duration = Duration::from_millis(25);
 /// The timeout of one attempt to reach the leader. Attempts repeat until the call's deadline.
 const ATTEMPT: Duration = Duration::from_secs(5);
 
-/// The replicated state, locked for reading: keep it short, and never across an await.
+/// One version of the replicated state.
 pub type StateRef = Shared<State>;
 
 /// One handle on the cluster, cheap to clone.
@@ -139,14 +139,7 @@ impl Cluster {
         let started = Instant::now();
         let mut leaders = Leaders::of(&self.core);
         loop {
-            let timeout = deadline.saturating_duration_since(Instant::now()).min(ATTEMPT);
-            let index = match self.core.consensus.leader() {
-                None => None,
-                Some(leader) if leader == self.core.own => {
-                    tokio::time::timeout(timeout, self.core.consensus.read_index()).await.ok().and_then(Result::ok)
-                }
-                Some(leader) => self.core.ask_read_index(&leader, timeout).await.transpose()?,
-            };
+            let index = tokio::time::timeout_at(deadline, self.core.reads.join(())).await.ok().flatten().transpose()?;
             if let Some(index) = index
                 && tokio::time::timeout_at(deadline, self.core.consensus.applied(index)).await.is_ok()
                 && self.core.consensus.founded()
@@ -196,6 +189,21 @@ impl Cluster {
     pub fn status(&self) -> ClusterStatus {
         self.core.status()
     }
+}
+
+pub(crate) async fn read_in_rounds(core: Arc<Core>) {
+    let round = |reads: Vec<()>| {
+        read_index(core.clone()).map(move |index| index.map(|it| vec![it; reads.len()]).unwrap_or_default())
+    };
+    core.reads.run(round).await
+}
+
+async fn read_index(core: Arc<Core>) -> Option<Result<Revision, CallError>> {
+    let leader = core.consensus.leader()?;
+    if leader != core.own {
+        return core.ask_read_index(&leader, ATTEMPT).await;
+    }
+    tokio::time::timeout(ATTEMPT, core.consensus.read_index()).await.ok()?.ok().map(Ok)
 }
 
 /// What Raft says of who leads, from one attempt to the next. It is one receiver for the whole call: a fresh one has not seen
