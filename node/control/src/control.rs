@@ -180,10 +180,12 @@ impl Control {
             Event::Republish => self.enforcement.republish(),
             Event::Published(vnics) => {
                 self.enforcement.on_published(vnics, now.wall, effects);
+                self.reconciler.wake();
                 self.renewals.soon(now.moment);
             }
             Event::Adopted(table) => {
                 self.enforcement.on_adopted(table);
+                self.reconciler.wake();
                 self.renewals.soon(now.moment);
             }
             Event::Admitted(vhbas) => {
@@ -285,7 +287,7 @@ impl Control {
 
     fn enforce(&mut self, state: &State, now: Moment, effects: &mut Vec<Effect>) {
         if self.enforcement.advance(state, now, effects) {
-            self.reconciler.wake();
+            self.reconciler.look_soon(now);
         }
         for lease in self.renewals.take(self.enforcement.enforced(), now) {
             self.lease_lapses += u64::from(self.lease_end.is_some_and(|end| end <= now && end < lease.until));

@@ -19,6 +19,8 @@ use crate::Losses;
 
 /// The longest time between two turns.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
+/// Changes that need no new table are gathered for this long, because a turn examines all adapters.
+const GATHER: Duration = Duration::from_millis(50);
 /// The pause after a turn is this many times as long as the turn, so that a burst of API calls does not keep the leader
 /// planning continuously.
 const REST_FACTOR: u32 = 4;
@@ -73,6 +75,11 @@ impl Reconciler {
     /// Requests a turn without the pause, because traffic may be waiting for it.
     pub fn hurry(&mut self) {
         self.wanted = Urgency::AtOnce;
+    }
+
+    /// Requests a turn for a change that no traffic waits for.
+    pub fn look_soon(&mut self, now: Moment) {
+        self.look_at(Some(now + GATHER));
     }
 
     /// Requests a turn at this time at the latest, but not before the pause has ended.
@@ -157,6 +164,14 @@ mod tests {
         assert_eq!(reconciler.next_stage(true, Moment::from_millis(149)), None);
         reconciler.hurry();
         turn(&mut reconciler, 149, 149);
+    }
+
+    #[test]
+    fn changes_that_no_traffic_waits_for_share_a_turn() {
+        let mut reconciler = Reconciler::default();
+        turn(&mut reconciler, 100, 100);
+        [200, 210, 240].into_iter().for_each(|ms| reconciler.look_soon(Moment::from_millis(ms)));
+        assert_eq!(reconciler.next_deadline(), Some(Moment::from_millis(250)));
     }
 
     #[test]
