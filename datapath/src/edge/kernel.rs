@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use twinrail_datapath_sys::{
     LinkSettings, PacketSocket, ReceiveQueue, SendQueue, StrippedTag, configure_link, interface_flags, interface_index,
-    link_facts,
+    interface_mac,
 };
 use twinrail_proto::domain::UplinkState;
 use twinrail_proto::rail::VlanTag;
@@ -154,7 +154,7 @@ pub fn port_state(device: &str) -> Option<UplinkState> {
 
 /// The current MAC of a network device. None: there is no such device, or it cannot be read.
 pub fn mac_of(device: &str) -> Option<[u8; 6]> {
-    interface_index(device).and_then(link_facts).ok().map(|it| it.mac)
+    interface_mac(device).ok()
 }
 
 /// Whether that is the answer for a device that is not there.

@@ -56,6 +56,14 @@ pub struct InterfaceFlags {
     pub has_neighbours: bool,
 }
 
+/// The MAC of an Ethernet device. This costs a fraction of a netlink request.
+pub fn interface_mac(device: &str) -> io::Result<[u8; 6]> {
+    let request = ask_device(&CString::new(device)?, libc::SIOCGIFHWADDR)?;
+    // SAFETY: the call succeeded, so the kernel wrote the address there.
+    let address = unsafe { request.ifr_ifru.ifru_hwaddr.sa_data };
+    Ok(std::array::from_fn(|index| address[index].to_ne_bytes()[0]))
+}
+
 /// The MTU of the device that has this address; None: no device has it.
 pub fn mtu_of_address(address: IpAddr) -> io::Result<Option<u32>> {
     device_of_address(address)?.as_deref().map(mtu_of_device).transpose()
@@ -127,7 +135,7 @@ mod tests {
     fn a_device_says_whether_it_runs() {
         assert!(interface_flags("lo").is_ok());
         for missing in ["no-such-device", "a-name-that-no-device-can-have"] {
-            assert!(interface_flags(missing).is_err());
+            assert!(interface_flags(missing).is_err() && interface_mac(missing).is_err());
         }
     }
 }

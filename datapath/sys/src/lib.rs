@@ -76,8 +76,8 @@ pub use fuse::{mount_fuse, unmount_lazily};
 pub use hole::punch_hole;
 pub use icmp::connect_icmp;
 pub use interface::{
-    InterfaceFlags, device_of_address, interface_flags, interface_index, interface_name, interfaces, mtu_of_address,
-    mtu_of_device,
+    InterfaceFlags, device_of_address, interface_flags, interface_index, interface_mac, interface_name, interfaces,
+    mtu_of_address, mtu_of_device,
 };
 pub use kexec::load_kernel;
 pub use link::{LinkSettings, configure_link};
