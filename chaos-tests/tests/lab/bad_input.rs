@@ -58,9 +58,29 @@ fn bad_calls_are_refused_and_change_nothing() -> Result<()> {
             ensure!(named, "the error of `{line}` names none of {words:?}: {answer}");
             ensure!(!answer.contains("panic"), "`{line}`: {answer}");
         }
+        a_large_refused_command_stays_out_of_the_log(lab)?;
         ensure!((cli.last_change_of_people()?, cli.run("export")?) == before, "a refused call changed the state");
         cli.must_fail("profile show web1", "web-1").map(drop)
     })
+}
+
+/// Only the state counts a pool's ranges.
+fn a_large_refused_command_stays_out_of_the_log(lab: &Lab) -> Result<()> {
+    let logged_bytes = || -> Result<u64> {
+        let metrics = lab.metrics("d1")?;
+        let value = metrics.lines().find_map(|line| line.strip_prefix(r#"twinrail_store_total{what="bytes"} "#));
+        Ok(value.context("the store counts no bytes")?.parse()?)
+    };
+    let range = |number: u16| {
+        let [high, low] = number.to_be_bytes();
+        format!(" --mac-range 02:99:{high:02x}:{low:02x}:00:00-02:99:{high:02x}:{low:02x}:00:ff")
+    };
+    let before = logged_bytes()?;
+    let line = format!("pool create wide{}", (0..8_000).map(range).collect::<String>());
+    lab.any_cli()?.must_fail(&line, "ranges of one pool")?;
+    let logged = logged_bytes()? - before;
+    ensure!(logged < 64 << 10, "the log grew by {logged} bytes");
+    Ok(())
 }
 
 #[test]
