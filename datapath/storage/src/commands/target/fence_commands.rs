@@ -1,4 +1,4 @@
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 
 use twinrail_datapath::Nanos;
 
@@ -114,6 +114,18 @@ pub fn parse_luns(data: &[u8]) -> impl Iterator<Item = Lun> + '_ {
     luns.iter().map(|it| Lun::from_bytes(*it))
 }
 
+/// The same data without the numbers that the mask hides, which the server may not know. Its size stays the same.
+pub fn masked_list(data: &[u8], mask: &BTreeSet<u16>) -> Vec<u8> {
+    let Some((length, reserved)) = data.first_chunk().zip(data.get(4..8)) else { return data.to_vec() };
+    let is_kept = |lun: &Lun| mask.is_empty() || lun.number().is_none_or(|number| mask.contains(&number));
+    let (kept, hidden): (Vec<Lun>, Vec<Lun>) = parse_luns(data).partition(is_kept);
+    let length = u32::from_be_bytes(*length) - 8 * hidden.len() as u32;
+    let mut masked = [&length.to_be_bytes(), reserved].concat();
+    masked.extend(kept.iter().flat_map(|lun| lun.bytes()));
+    masked.resize(data.len(), 0);
+    masked
+}
+
 /// A unit that answers TEST UNIT READY with BUSY for so long is not waited for: other LUNs have theirs ready.
 pub const BUSY_FOR: Nanos = 2_000_000_000;
 
@@ -144,5 +156,17 @@ mod tests {
         assert_eq!(FenceCommand::ReportLuns.meaning(&not_ready), Meaning::Later);
         assert_eq!([test, FenceCommand::ReportLuns].map(|it| it.meaning(&attention)), [Meaning::UnitAttention; 2]);
         assert_eq!(test.meaning(&Response::with_status(Status::Busy)), Meaning::Later);
+    }
+
+    #[test]
+    fn a_mask_removes_only_numbered_luns_from_the_list() {
+        const ODD: [u8; 8] = [0xc1, 1, 0, 0, 0, 0, 0, 0];
+        let lun = |number| Lun::new(number).expect("a LUN").bytes();
+        let list =
+            |count: u8, luns: [[u8; 8]; 3]| [[0, 0, 0, 8 * count, 0, 0, 0, 0], luns[0], luns[1], luns[2]].concat();
+        let all = list(3, [lun(1), ODD, lun(2)]);
+        assert_eq!(masked_list(&all, &[].into()), all);
+        assert_eq!(masked_list(&all, &[2].into()), list(2, [ODD, lun(2), [0; 8]]));
+        assert_eq!(masked_list(&all[..5], &[2].into()), all[..5]);
     }
 }

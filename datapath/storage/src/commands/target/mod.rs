@@ -430,14 +430,17 @@ impl Target {
         self.tell_if_drained();
     }
 
-    fn completed(&mut self, tag: Tag, response: Response, now: Nanos) {
+    fn completed(&mut self, tag: Tag, mut response: Response, now: Nanos) {
         let Some(Flight { owner, lun, since, .. }) = self.tags.remove(&tag) else { return };
         if response.sense_code().is_some_and(overdue::says_that_commands_ended) {
             self.doubt_older(tag, lun, now);
         }
-        // An array that is starting may add LUNs without a unit attention. The server keeps asking for its disks.
-        if self.server_listing == Some(tag) && parse_luns(&response.data_in).any(|lun| !self.listed.contains(&lun)) {
-            self.luns_changed();
+        if self.server_listing == Some(tag) {
+            // An array that is starting may add LUNs without a unit attention. The server keeps asking for its disks.
+            if parse_luns(&response.data_in).any(|lun| !self.listed.contains(&lun)) {
+                self.luns_changed();
+            }
+            response.data_in = fence_commands::masked_list(&response.data_in, &self.config.mask).into();
         }
         match owner {
             Owner::Command(number) => {
