@@ -42,6 +42,8 @@ pub(super) struct Disk<T> {
     pub outage: Option<Outage>,
     /// The disk does not wait for its volume. This ends with the outage.
     pub is_expendable: bool,
+    /// The same, while the disk is new and nothing can have begun to use it.
+    pub is_fresh: bool,
     pub gate: WriteGate,
     pub label: LabelWatch,
     /// The writes that the gate has refused, until they are answered.
@@ -71,6 +73,7 @@ impl<T> Disk<T> {
             confirmed: false,
             outage: None,
             is_expendable: false,
+            is_fresh: false,
             gate: WriteGate::default(),
             label: LabelWatch::default(),
             refused: Vec::new(),
@@ -82,6 +85,10 @@ impl<T> Disk<T> {
             passthrough: Passthrough::default(),
             bytes_in_flight: 0,
         }
+    }
+
+    pub fn waits_for_its_volume(&self) -> bool {
+        !self.is_expendable && !self.is_fresh
     }
 
     /// Whether clients of this disk may continue with `unit`, found at the target `array`. A larger unit is the same disk if

@@ -40,6 +40,7 @@ pub(super) enum Order {
     Mask(BTreeSet<u16>),
     Awaited(BTreeSet<u16>),
     Expendable(BTreeSet<(u16, u64)>),
+    Fresh(BTreeSet<(u16, u64)>),
     Rules(Option<LunRules>),
     Class(QosClass),
     Prepared(bool),

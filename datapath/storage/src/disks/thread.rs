@@ -154,6 +154,7 @@ impl Thread {
                 Order::Mask(mask) => self.engine.set_mask(mask),
                 Order::Awaited(luns) => self.engine.set_awaited(luns),
                 Order::Expendable(disks) => self.engine.set_expendable(&disks),
+                Order::Fresh(disks) => self.engine.set_fresh(&disks),
                 Order::Rules(rules) => self.engine.set_rules(rules, now),
                 Order::Class(class) => {
                     self.rails.set_class(class);

@@ -7,7 +7,7 @@ use twinrail_proto::domain::{is_registered, is_worldwide, volume_name};
 use super::label::Label;
 use super::limits;
 use crate::scsi::designators::{Designator, IDENTIFICATION, designators};
-use crate::scsi::{Cdb, Command, Lun, Response, SenseKey, Status};
+use crate::scsi::{Cdb, Command, Lun, Response, SenseCode, SenseKey, Status};
 use crate::translate::{Probe, ProbeError, Probed, UnitFacts, Verdict, judge};
 
 /// A logical unit that can be a disk.
@@ -139,6 +139,10 @@ impl Inquiry {
 
     /// The answer to [`Self::command`].
     pub fn answered(&mut self, response: &Response) -> Result<Learned, InquiryError> {
+        // A unit that vanishes between two questions must not pass for one without a name.
+        if response.sense_code() == Some(SenseCode::LUN_NOT_SUPPORTED) {
+            return Ok(Learned::Absent);
+        }
         match self.question.clone() {
             Question::Probe => self.probed(response),
             Question::Label(label, unit) => match self.verdict(response, "READ") {
@@ -373,6 +377,9 @@ mod tests {
         assert_eq!(inquiry().answered(&answer(0x0d)), Err(InquiryError::NoDisk(0x0d)));
         assert_eq!(inquiry().answered(&answer(0x20)), Err(InquiryError::NotConnected));
         assert_eq!(inquiry().answered(&answer(0x7f)), Ok(Learned::Absent));
-        assert_eq!(inquiry().answered(&answer(0)), Ok(Learned::More));
+        let mut begun = inquiry();
+        assert_eq!(begun.answered(&answer(0)), Ok(Learned::More));
+        let gone = crate::scsi::Sense::illegal_request(SenseCode::LUN_NOT_SUPPORTED);
+        assert_eq!(begun.answered(&Response::check_condition(gone)), Ok(Learned::Absent));
     }
 }

@@ -118,6 +118,11 @@ impl Vhba {
         self.shared.inbound.put(Order::Expendable(disks));
     }
 
+    /// Sets the disks that are expendable even in an outage that begins later.
+    pub fn set_fresh(&self, disks: BTreeSet<(u16, u64)>) {
+        self.shared.inbound.put(Order::Fresh(disks));
+    }
+
     /// `None`: every LUN may be any volume, and may be written.
     pub fn set_rules(&self, rules: Option<LunRules>) {
         self.shared.inbound.put(Order::Rules(rules));

@@ -198,12 +198,28 @@ impl Thread {
         if self.nodes.is_none() && is_confirmed && assigned.has_device_nodes(self.common.settings.has_block_devices()) {
             self.nodes = Some(Nodes::new(&self.common, nodes::owner(&self.common, self.adapter, &assigned)));
         }
+        let is_new = |lun: u16| {
+            self.exports.socket(lun).is_none() && self.nodes.as_ref().is_some_and(|it| it.device(lun).is_none())
+        };
+        let fresh: BTreeSet<_> = disks
+            .iter()
+            .filter(|(lun, disk)| disk.confirmed && is_new(**lun))
+            .map(|(&lun, disk)| (lun, disk.generation))
+            .collect();
         self.exports.follow(&disks, &self.vhba, &self.folder, &self.access());
         if let Some(user) = assigned.vm_user {
             self.exports.hand_to(user);
         }
         if let Some(nodes) = &mut self.nodes {
+            // The kernel reads a new device's partition table in this thread, which must not wait for a LUN that has gone.
+            let has_fresh = !fresh.is_empty();
+            if has_fresh {
+                self.vhba.set_fresh(fresh);
+            }
             nodes.follow(&disks, &self.vhba);
+            if has_fresh {
+                self.vhba.set_fresh(BTreeSet::new());
+            }
         }
         self.remember(&disks);
         let places = disks.keys().map(|&lun| (lun, self.place(lun))).collect();

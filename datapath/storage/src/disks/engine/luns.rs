@@ -168,11 +168,11 @@ impl<T> Engine<T> {
         let changed = |before: String| format!("it is now the volume {}, and was {before}", describe(&unit));
         match (self.disks.get_mut(&lun), expected) {
             (Some(disk), None) if disk.is(&unit, array) => disk.confirm(unit, array, session),
-            (Some(disk), None) if disk.label.is_missing() && !disk.is_expendable => {
+            (Some(disk), None) if disk.label.is_missing() && disk.waits_for_its_volume() => {
                 let problem = "it no longer has the file system or partition table of the volume that was written";
                 disk.suspend(Outage::OtherVolume, problem.to_owned(), now);
             }
-            (Some(disk), expected) if !disk.is_expendable => {
+            (Some(disk), expected) if disk.waits_for_its_volume() => {
                 let before = expected.map_or_else(|| describe(&disk.unit), |name| describe_volume(&name));
                 disk.suspend(Outage::OtherVolume, changed(before), now);
             }
@@ -204,7 +204,7 @@ impl<T> Engine<T> {
     /// was probably unmapped, but some arrays omit one briefly.
     fn wait_for_absent(&self, lun: u16) -> Nanos {
         let disk = &self.disks[&lun];
-        if !disk.is_expendable {
+        if disk.waits_for_its_volume() {
             Nanos::MAX
         } else if disk.confirmed_in.is_some_and(|session| session != self.session) && disk.array == self.array {
             self.away.timeouts.longest().min(Timeouts::BRIEF.array)

@@ -45,6 +45,10 @@ impl<T> Engine<T> {
             self.rescan();
         }
     }
+
+    pub fn set_fresh(&mut self, disks: &BTreeSet<(u16, u64)>) {
+        self.disks.iter_mut().for_each(|(&lun, disk)| disk.is_fresh = disks.contains(&(lun, disk.generation)));
+    }
 }
 
 pub(super) fn rule_of(rules: Option<&LunRules>, lun: u16) -> Option<LunRule> {

@@ -56,6 +56,17 @@ fn a_lun_that_is_deleted_under_a_write_stays_reported_until_it_is_masked() {
     until("the end of the report", || vhba.path().failing_luns.is_empty().then_some(()));
 }
 
+#[test]
+fn a_fresh_disk_does_not_wait_for_its_lun() {
+    let mut world = World::new(55, &[(0, "first", SIZE), (1, "own", SIZE)]);
+    let vhba = world.vhba_at(1);
+    world.serve(&vhba, 1);
+    vhba.set_fresh([(1, vhba.disks()[&1].generation)].into());
+    present(&world, None);
+    vhba.rescan();
+    until("the removal of the disk", || (!vhba.disks().contains_key(&1)).then_some(()));
+}
+
 fn restart_under_a_write(number: u8, change: Change, is_scsi: bool) {
     let mut world = World::new(number, &[(0, "first", SIZE), (1, "own", SIZE), (2, "other", SIZE)]);
     world.scsi_disks = is_scsi;
