@@ -15,10 +15,17 @@ const licences: Plugin = {
   },
 };
 
+/** The generated code has its Protobuf descriptors in Base64, which compresses badly. */
+const descriptors: Plugin = {
+  name: "descriptors",
+  transform: (code) =>
+    code.replace(/(?<=fileDesc\()"([\w+/=]+)"/, (_, base64: string) => `btoa(${JSON.stringify(atob(base64))})`),
+};
+
 // The file names are fixed, because `node/cli/src/web/assets.rs` lists them. The worker is a second entry point, so that
 // it shares the Protobuf code with the page.
 export default defineConfig({
-  plugins: [licences],
+  plugins: [licences, descriptors],
   resolve: { tsconfigPaths: true },
   build: {
     target: ["chrome123", "firefox128", "safari17.5"],

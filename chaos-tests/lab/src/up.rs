@@ -16,6 +16,8 @@ pub struct UpOptions {
     #[arg(long)]
     cluster: bool,
     /// Add an iSCSI array, and the undeployed profile db-1, whose vHBA has a blank LUN there.
+    ///
+    /// The directors also get the driver `tgt`, for the array's target iqn.2026-11.example.twinrail:managed.
     #[arg(long, requires = "cluster")]
     san: bool,
     /// Ordinary hardware: MTU 1500, no tunnel offload, finite switch queues, IGMP and MLD snooping.
@@ -49,7 +51,8 @@ pub fn run(options: &UpOptions) -> Result<()> {
     if options.cluster {
         lab.start_all()?;
     }
-    let _array = options.san.then(|| add_array(&lab, &lab.wait_for_directors()?, None, &[LUN])).transpose()?;
+    let array = options.san.then(|| add_array(&lab, &lab.wait_for_directors()?, None, &[LUN])).transpose()?;
+    array.iter().try_for_each(|array| array.define_driver(&lab, &[]))?;
     lab.stay();
     println!("lab {} is up; logs and configuration: {}", lab.id(), lab.run_dir().display());
     for (name, _) in lab.layout.machines() {

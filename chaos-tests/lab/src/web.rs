@@ -8,8 +8,9 @@ use std::process::Command;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
+use serde_json::Value;
 
-use super::array::Array;
+use super::array::{Array, MANAGED};
 use super::layout::LAN_HOST_NAME;
 use super::{Cli, Lab, setting, shell};
 
@@ -55,11 +56,28 @@ impl Site {
     pub fn lines(array: &Array, profile: &str) -> [String; 2] {
         [
             format!("san create {profile} --port {}", array.uri(profile)),
-            format!(
-                "profile create {profile} --vnic www,lan=prod,mac-pool=macs,ip-pool=ips,device-name={{profile}} \
-                 --vhba hba0,san={profile},wwn-pool=wwns --mount data,vhba=hba0,lun=1 --service web --on-server-loss spare"
-            ),
+            profile_line(profile, profile, "vhba=hba0,lun=1"),
         ]
+    }
+
+    /// The command that creates a site on the SAN [`MANAGED`]. `disk` has the keys of its mount, such as `size=1GiB`.
+    pub fn managed_line(profile: &str, disk: &str) -> String {
+        profile_line(profile, MANAGED, disk)
+    }
+
+    /// The site that [`Self::managed_line`] has created. `volumes` is the directory of the tgt driver.
+    pub fn managed(cli: &Cli, volumes: &Path, profile: &str) -> Result<Self> {
+        let listed = cli.json("volume list --stale")?;
+        let is_own =
+            |volume: &&Value| volume["profile"] == format!("profiles/{profile}") && volume["snapshot"].is_null();
+        let name = listed.as_array().into_iter().flatten().find(is_own).and_then(|volume| volume["arrayName"].as_str());
+        let medium = volumes.join(format!("{}.img", name.context("the profile has no volume")?));
+        Self::of(&cli.json(&format!("profile show {profile}"))?, profile, medium)
+    }
+
+    fn of(shown: &Value, profile: &str, medium: PathBuf) -> Result<Self> {
+        let address = shown["vnics"]["www"]["addresses"][0].as_str().and_then(|it| it.split('/').next());
+        Ok(Self { profile: profile.to_owned(), address: address.context("the vNIC has no address")?.parse()?, medium })
     }
 
     /// Creates the profile, and an empty disk on a target of the same name.
@@ -68,9 +86,7 @@ impl Site {
         cli.run_all(Self::lines(array, profile))?;
         let shown = cli.json(&format!("profile show {profile}"))?;
         array.admit(profile, shown["vhbas"]["hba0"]["wwpn"].as_str().context("the vHBA has no WWPN")?)?;
-        let address = shown["vnics"]["www"]["addresses"][0].as_str().and_then(|it| it.split('/').next());
-        let address = address.context("the vNIC has no address")?.parse()?;
-        Ok(Self { profile: profile.to_owned(), address, medium: array.medium(profile, 1) })
+        Self::of(&shown, profile, array.medium(profile, 1))
     }
 
     /// Formats the disk at the array.
@@ -123,4 +139,11 @@ impl Site {
     pub fn check_disk(&self) -> Result<()> {
         shell::run(Command::new("e2fsck").args(["-f", "-n"]).arg(&self.medium)).map(drop)
     }
+}
+
+fn profile_line(profile: &str, san: &str, disk: &str) -> String {
+    format!(
+        "profile create {profile} --vnic www,lan=prod,mac-pool=macs,ip-pool=ips,device-name={{profile}} \
+         --vhba hba0,san={san},wwn-pool=wwns --mount data,{disk} --service web --on-server-loss spare"
+    )
 }

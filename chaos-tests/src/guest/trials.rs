@@ -33,7 +33,7 @@ const fn trial(program: &'static str, tests: &'static str, verbs: &'static str, 
 
 /// The kernel datapath on Debian's own kernel, also in ESP. The RDMA rail itself between two devices; a whole cluster
 /// on such rails, and on one of them beside one of UDP; a disk under load through takeovers; vHBAs at LIO.
-const TRIALS: [Trial; 22] = [
+const TRIALS: [Trial; 23] = [
     trial("datapath", "forwarding::both_datapaths::", "", 600),
     trial("datapath", "forwarding::kernel::", "", 1500),
     trial("datapath", "forwarding::mtu::", "", 900),
@@ -56,6 +56,7 @@ const TRIALS: [Trial; 22] = [
     trial("lab", "scsi_disks::", "", 3000),
     trial("lab", "fibre_channel::", "", 3600),
     trial("lab", "lio::", "", 1800),
+    trial("lab", "snapshots::lio::", "", 1800),
 ];
 
 /// These run only when they are named: each takes as long as all the others.

@@ -16,6 +16,7 @@ fn the_browser_tests_pass() -> Result<()> {
         let mut array = Array::start(lab, None)?;
         array.add_target("shop", &[(1, DISK_BYTES)])?;
         array.admit("shop", "5001438000000011")?;
+        array.define_driver(lab, &[])?;
         println!("{}", lab.run_playwright("s4", "tests/lab/")?);
         Ok(())
     })

@@ -81,6 +81,7 @@ mod security;
 mod server_status;
 mod slips;
 mod slow_paths;
+mod snapshots;
 mod spares;
 mod steps;
 mod strangers;

@@ -8,7 +8,7 @@ use anyhow::{Result, ensure};
 use crate::{ROOT, features, metadata, module, sources};
 
 /// The number of lab tests in each tier. Each counts as one cluster, which costs about ten seconds of CPU time.
-const MAX_CLUSTERS: [(Tier, usize); 3] = [(Tier::Quick, 12), (Tier::Rest, 232), (Tier::Long, 98)];
+const MAX_CLUSTERS: [(Tier, usize); 3] = [(Tier::Quick, 12), (Tier::Rest, 233), (Tier::Long, 100)];
 
 /// The crate, the type, and its number of methods. Lower a limit when methods move to a smaller type.
 const MAX_METHODS: [(&str, &str, usize); 3] =

@@ -202,6 +202,12 @@ pub enum Action {
 }
 
 impl Action {
+    /// Whether it starts or stops the service, or removes mounts. Frozen file systems must be thawed for that.
+    pub fn changes_application(self) -> bool {
+        use Action::*;
+        matches!(self, Fence | Remove { .. } | Start | Stop { .. } | DropMounts | Unmount)
+    }
+
     /// Whether the end of the permit interrupts the action. The others are the response to that.
     pub fn is_interruptible(self) -> bool {
         !matches!(self, Self::Fence | Self::ReleasePermit | Self::RemoveAddresses | Self::Pause | Self::Leave)

@@ -51,6 +51,7 @@ fn collection(noun: &str, verb: &str, argument: &Arg) -> Option<&'static str> {
     let kind = match (argument.get_long(), noun) {
         _ if !argument.get_action().takes_values() => return None,
         (None, _) if argument.get_id() == "name" && !["create", "add"].contains(&verb) => noun,
+        (None, "snapshot") if argument.get_id() == "profile" => "profile",
         (Some("to"), "vnic" | "vhba") => "director",
         (Some("to"), "server") => "server",
         (option, _) => option?,
@@ -67,6 +68,7 @@ fn collection(noun: &str, verb: &str, argument: &Arg) -> Option<&'static str> {
         "server" => "servers",
         "template" => "templates",
         "user" => "users",
+        "volume" => "volumes",
         "vhba" if argument.is_positional() => "profiles/-/vhbas",
         "vnic" if argument.is_positional() => "profiles/-/vnics",
         _ => return None,

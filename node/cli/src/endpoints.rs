@@ -35,7 +35,7 @@ const FIRST_ANSWER: Duration = Duration::from_secs(3);
 /// Maximum request size in bytes, equal to the directors' limit. A larger request fails before it is sent.
 pub const MAX_REQUEST: usize = 4 << 20;
 /// Name prefixes of the methods that do not change the cluster state.
-const READS: [&str; 8] = ["Get", "List", "Watch", "WhatIf", "Rescan", "Redeem", "RestartDirector", "Test"];
+const READS: [&str; 9] = ["Get", "List", "Watch", "WhatIf", "Rescan", "Redeem", "RestartDirector", "Test", "Thaw"];
 
 /// All endpoints. Clones share the connections and the preferred endpoint.
 #[derive(Clone)]

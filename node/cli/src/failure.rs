@@ -190,6 +190,7 @@ pub async fn names_beside(session: &Session, resource: &str) -> Result<Vec<Strin
         ["profiles", _] => names!(profiles.list_profiles(ListProfilesRequest {}), profiles),
         ["users", _] => names!(users.list_users(ListUsersRequest {}), users),
         ["failovers", _] => names!(failovers.list_failovers(ListFailoversRequest {}), failovers),
+        ["volumes", _] => names!(volumes.list_volumes(ListVolumesRequest {}), volumes),
         ["profiles", profile, "vnics", _] => {
             let parent = format!("profiles/{profile}");
             names!(vnics.list_vnics(ListVnicsRequest { parent }), vnics)

@@ -109,6 +109,14 @@ pub enum Client {
     /// Manage virtual host bus adapters (vHBAs).
     #[command(subcommand)]
     Vhba(VhbaCommand),
+    /// Take, restore and delete snapshots of a profile's disks.
+    #[command(subcommand)]
+    Snapshot(commands::SnapshotCommand),
+    /// Manage the volumes that the SANs' drivers have created.
+    ///
+    /// To create or grow a volume, give a mount a size: `twinrail profile update db --mount data,size=200GiB`.
+    #[command(subcommand)]
+    Volume(commands::VolumeCommand),
     /// Manage the users of a secure cluster, their roles and certificates.
     #[command(subcommand)]
     User(UserCommand),
@@ -121,7 +129,7 @@ pub enum Client {
     /// List, watch and acknowledge the cluster's problems.
     #[command(subcommand)]
     Problem(ProblemCommand),
-    /// Follow deployments, moves, evacuations, drains and upgrades to their results.
+    /// Follow deployments, moves, snapshots, evacuations, drains and upgrades to their results.
     #[command(subcommand)]
     Task(TaskCommand),
     /// Inspect past failovers and their timing.
@@ -219,6 +227,8 @@ async fn dispatch(session: &Session, request: Request) -> Result<(), Failure> {
         Request::Client(Client::Profile(command)) => command.run(session).await,
         Request::Client(Client::Vnic(command)) => commands::run_vnic(command, session).await,
         Request::Client(Client::Vhba(command)) => command.run(session).await,
+        Request::Client(Client::Snapshot(command)) => command.run(session).await,
+        Request::Client(Client::Volume(command)) => command.run(session).await,
         Request::Client(Client::User(command)) => command.run(session).await,
         Request::Client(Client::Token(command)) => command.run(session).await,
         Request::Client(Client::Cluster(command)) => command.run(session).await,

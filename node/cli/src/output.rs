@@ -106,9 +106,13 @@ impl Session {
 
     /// Prints the response to a write that returns no resource.
     pub fn print_done<R: Message + Name>(&self, response: &R, outcome: Option<&v1::Outcome>, done: &str) {
+        self.print_result(response, &tell(&outcome.cloned().unwrap_or_default(), done));
+    }
+
+    pub fn print_result<R: Message + Name>(&self, response: &R, text: &str) {
         match self.format() {
             Format::Json => print_json(&to_json(response)),
-            Format::Table => say(tell(&outcome.cloned().unwrap_or_default(), done)),
+            Format::Table => say(text),
         }
     }
 }

@@ -59,6 +59,7 @@ clients! {
     users: user_service_client::UserServiceClient;
     tokens: token_service_client::TokenServiceClient;
     traffic: traffic_service_client::TrafficServiceClient;
+    volumes: volume_service_client::VolumeServiceClient;
     events: event_service_client::EventServiceClient;
 }
 

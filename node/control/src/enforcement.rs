@@ -46,6 +46,8 @@ pub struct Enforcement {
     qos_revision: Revision,
     /// The last value of [`State::grace_revision`].
     grace_revision: Revision,
+    /// The last value of [`State::open_luns_revision`].
+    open_luns_revision: Revision,
     /// By bound profile, as of its last event. The state may be newer, and a table may have been built from any version in
     /// between.
     bound: BTreeMap<Name, Served>,
@@ -91,6 +93,7 @@ impl Enforcement {
             touched: Touched::Nothing,
             qos_revision: Revision(0),
             grace_revision: Revision(0),
+            open_luns_revision: Revision(0),
             bound: BTreeMap::new(),
             to_notify: BTreeSet::new(),
             under_way: None,
@@ -133,6 +136,9 @@ impl Enforcement {
             self.republish();
         }
         if std::mem::replace(&mut self.grace_revision, state.grace_revision()) != state.grace_revision() {
+            self.republish();
+        }
+        if std::mem::replace(&mut self.open_luns_revision, state.open_luns_revision()) != state.open_luns_revision() {
             self.republish();
         }
         let Some(changes) = changes else {

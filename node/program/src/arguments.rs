@@ -6,7 +6,7 @@ use clap::{Args, CommandFactory, Parser, Subcommand};
 use twinrail_cli as cli;
 use twinrail_common::process::version;
 
-use crate::{boot, diagnose, join, namespace, server_status};
+use crate::{boot, diagnose, driver, join, namespace, server_status};
 
 /// Run and manage Twinrail, a clustered I/O director that provides servers with virtual NICs and HBAs.
 ///
@@ -35,6 +35,11 @@ pub enum Command {
     Client(cli::Client),
     #[command(flatten)]
     Diagnose(diagnose::Diagnose),
+    /// Serve one call of a director as a SAN's driver. Run this as root on the array.
+    ///
+    /// The request is read from standard input. See docs/reference/drivers.md.
+    #[command(subcommand)]
+    Driver(driver::Driver),
     /// Run a step of a diskless server's boot. The scripts of the boot image call this.
     #[command(hide = true, subcommand)]
     Boot(boot::Step),
@@ -170,6 +175,9 @@ impl Command {
             Self::Client(cli::Client::Profile(cli::ProfileCommand::Exec { .. })) => true,
             _ => is_daemon,
         };
+        if matches!(self, Self::Driver(_)) && options.dry_run() {
+            return Some("a driver has no --dry-run");
+        }
         if is_daemon && options.dry_run() {
             return Some("a director or an agent has no --dry-run; use `twinrail check-config FILE`");
         }

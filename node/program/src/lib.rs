@@ -5,6 +5,7 @@ mod arguments;
 mod boot;
 mod cni;
 mod diagnose;
+mod driver;
 mod exec;
 mod join;
 mod namespace;
@@ -48,6 +49,7 @@ pub fn run(version: &'static str) -> ExitCode {
         Command::Server(ServerArguments { config: Some(config), .. }) => exit_code(run_server(&config, agent::run)),
         Command::Diagnose(command) => command.run(&options).unwrap_or_else(|error| exit_code(Err(error.into()))),
         Command::Boot(step) => exit_code(run_boot_step(step)),
+        Command::Driver(driver) => exit_code(driver.run()),
         Command::ManPages { directory } => exit_code(write_man_pages(&directory)),
         Command::Director(DirectorArguments { command: Some(DirectorVerb::Init(arguments)), .. }) => {
             exit_code(get_keys(&options, join::init_director(arguments, &options)))

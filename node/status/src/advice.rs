@@ -91,7 +91,10 @@ fn template(reason: Reason) -> Option<&'static str> {
         }
         TokenExpires => "Give its program a new token, then run `twinrail user token delete NAME TOKEN`.",
         ApplicationRecovered => "Find the cause with `twinrail profile logs NAME`.",
-        FileSystemFull | FileSystemNearlyFull => "Delete files, or grow the LUN and its file system.",
+        FileSystemFull | FileSystemNearlyFull => "Delete files, or give the mount a larger size or LUN.",
+        FileSystemNotGrown => "Fix the cause on the server, which tries again each minute.",
+        VolumeMissing => "Bring the volume back on the array. If its mount still works, copy its data now.",
+        VolumePending => "Run `twinrail volume list` for the driver's error. The directors keep trying.",
         CheckUnusable => "Repair the application's `check` in the server's configuration, or install its program.",
         ProfileUnavailable => "Follow the progress with `twinrail profile show NAME`.",
         ApplicationStopped => "To start it, run `twinrail profile start NAME`.",

@@ -114,7 +114,7 @@ impl Findings {
 pub fn severity_of(reason: Reason) -> Severity {
     match reason {
         Reason::OldNameInConfiguration | Reason::TimingOverridden | Reason::LanPortHasAddress => Severity::Info,
-        Reason::ServiceUnmonitored => Severity::Info,
+        Reason::ServiceUnmonitored | Reason::FileSystemGrowing => Severity::Info,
         Reason::DeviceDaemonHung => Severity::Critical,
         _ => Severity::Warning,
     }

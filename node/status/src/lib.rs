@@ -30,6 +30,7 @@ mod progress;
 mod quality;
 mod restrictions;
 mod spread;
+mod storage;
 pub mod tasks;
 #[cfg(test)]
 mod tests;
@@ -66,6 +67,7 @@ pub fn detect(state: &State, observed: &Observed) -> Findings {
     profiles::check(state, observed, &mut findings);
     graces::check_releases(state, observed, &mut findings);
     dependencies::check(state, observed, &mut findings);
+    storage::check(state, &mut findings);
     tokens::check(state, observed.now, &mut findings);
     restrictions::check(state, observed, &mut findings);
     neighbours::check(state, &mut findings);

@@ -1,16 +1,20 @@
 //! The progress and result of a task that deploys or moves a profile, and the descriptions of all tasks.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use twinrail_failover::spares::LONG_GRACE;
-use twinrail_proto::domain::{Binding, Goal, MoveState, Name, Profile, ResourceKind, Revision, Task};
+use twinrail_proto::domain::{
+    Binding, Goal, MoveState, Name, Profile, ResourceKind, Revision, StorageAction, StorageGoal, Task,
+};
 use twinrail_proto::grpc::convert::write_move_problem;
 use twinrail_proto::grpc::v1::{ProfileState, Reason, TaskAction};
 use twinrail_raft_store::state::State;
 
 use super::cluster_stop::of_start;
-use super::observed::{Cause, Observed, ProfileReport, report_of};
+use super::observed::{Cause, Observed, ProfileReport, ServerReport, report_of};
 pub use super::progress::Progress;
+use super::storage;
 use super::verdict::{ProfileStatus, activity, status};
 
 /// How long a profile may wait on its new server for the agent or a device. The server limits a service's start itself.
@@ -26,7 +30,8 @@ pub fn parse_task_name(name: &str) -> Option<Revision> {
 
 /// The task that the change with this revision began or continued.
 pub fn task_at(state: &State, revision: Revision, subject: Option<(ResourceKind, &Name)>) -> Option<Revision> {
-    state.tasks().range(..=revision).rev().find(|(_, task)| task.goal.subject() == subject).map(|(id, _)| *id)
+    let mut tasks = state.tasks().range(..=revision).rev().filter(|(_, task)| !task.goal.is_for_storage());
+    tasks.find(|(_, task)| task.goal.subject() == subject).map(|(id, _)| *id)
 }
 
 pub fn summary(goal: &Goal) -> String {
@@ -44,6 +49,7 @@ pub fn summary(goal: &Goal) -> String {
         Goal::Roll(roll) => format!("upgrade the directors to {}", roll.version),
         Goal::StopCluster => "stop the cluster".to_owned(),
         Goal::StartCluster => "start the cluster".to_owned(),
+        Goal::Storage(goal) => storage::summary(goal),
     }
 }
 
@@ -66,6 +72,11 @@ pub fn reached_late(state: &State, observed: &Observed) -> Vec<Revision> {
             !is_undone(state, goal) && !state.parts_of(id).any(Task::is_open)
         }
         Goal::StartCluster => of_start(state, &observed.servers, Duration::ZERO) == Progress::Succeeded,
+        Goal::Storage(goal) => {
+            is_repeated(goal)
+                && !storage::is_given_up(state, goal)
+                && of_storage(state, goal, &observed.servers, Duration::ZERO) == Progress::Succeeded
+        }
         // Only a new task can reach these.
         Goal::Undeploy { .. } | Goal::Drain { .. } | Goal::Roll(_) | Goal::StopCluster => false,
     };
@@ -82,8 +93,38 @@ fn is_undone(state: &State, goal: &Goal) -> bool {
         }
         // The profiles that have not started have their own problems.
         Goal::StartCluster | Goal::Start { .. } | Goal::Restart { .. } | Goal::Stop { .. } => false,
+        Goal::Storage(_) => true,
         goal => !has_arrived(state, goal),
     }
+}
+
+/// Whether the leader keeps trying after the task has failed.
+fn is_repeated(goal: &StorageGoal) -> bool {
+    !matches!(goal.action, StorageAction::Snapshot(_) | StorageAction::Restore(_))
+}
+
+/// New volumes of a deployed profile count when its application runs on them. `waited` is as for [`of_profile`].
+pub fn of_storage(
+    state: &State,
+    goal: &StorageGoal,
+    servers: &BTreeMap<Name, ServerReport>,
+    waited: Duration,
+) -> Progress {
+    let on_server = || {
+        let stored = state.profiles().get(goal.profile()?).filter(|stored| stored.value.binding.is_some())?;
+        let report = report_of(servers, stored);
+        let start = Goal::Start { profile: stored.value.name.clone() };
+        let is_restore = matches!(goal.action, StorageAction::Restore(_));
+        let growth = storage::of_growth(report).filter(|_| !is_restore);
+        Some(match growth.unwrap_or_else(|| of_profile(&start, &stored.value, report, waited)) {
+            Progress::Failed(cause) if is_restore => {
+                Progress::Failed(Cause::new(cause.reason(), format!("the data is restored, but {}", cause.text)))
+            }
+            progress => progress,
+        })
+    };
+    let uses_them = matches!(goal.action, StorageAction::Provision | StorageAction::Restore(_));
+    storage::before_server(state, goal).or_else(|| on_server().filter(|_| uses_them)).unwrap_or(Progress::Succeeded)
 }
 
 fn binding_of<'s>(state: &'s State, goal: &Goal) -> Option<&'s Binding> {
@@ -138,7 +179,7 @@ pub fn actions(state: &State, id: Revision, task: &Task) -> Vec<TaskAction> {
     if task.failure().is_some() {
         return match goal {
             Goal::Roll(_) | Goal::Drain { .. } | Goal::StopCluster => vec![Retry, Dismiss],
-            Goal::StartCluster => vec![Dismiss],
+            Goal::StartCluster | Goal::Storage(_) => vec![Dismiss],
             _ if goal.is_for_service() => vec![Retry, Dismiss],
             _ if has_arrived(state, goal) => vec![Undeploy, Dismiss],
             _ => vec![Retry, Force, Dismiss],
@@ -150,6 +191,7 @@ pub fn actions(state: &State, id: Revision, task: &Task) -> Vec<TaskAction> {
     match goal {
         Goal::Roll(_) | Goal::Drain { .. } => vec![Cancel],
         Goal::StopCluster => vec![Retry, Cancel],
+        Goal::Storage(_) => Vec::new(),
         Goal::Evacuate { .. } | Goal::Refill { .. } if state.parts_of(id).any(|part| can_force(&part.goal)) => {
             vec![Force]
         }

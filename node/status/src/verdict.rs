@@ -163,7 +163,8 @@ fn on_server(profile: &Profile, binding: &Binding, report: &ProfileReport) -> (P
             (ProfileState::Waiting, if is_stopping { "stopping" } else { "starting" }.to_owned(), waits_for.clone())
         }
         (Application::Ready, None) if report.is_halted => {
-            (ProfileState::Stopped, "stopped with the cluster".to_owned(), None)
+            let why = if profile.storage.halted_since().is_some() { "for a restore" } else { "with the cluster" };
+            (ProfileState::Stopped, format!("stopped {why}"), None)
         }
         (Application::Ready, None) if profile.is_stopped() => (ProfileState::Stopped, "stopped".to_owned(), None),
         (Application::Ready, None) if profile.has_application() => (ProfileState::Ready, "running".to_owned(), None),

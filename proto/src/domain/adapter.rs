@@ -4,8 +4,8 @@ use serde::{Deserialize, Serialize};
 
 use super::{
     AdapterId, AllowedMacs, Application, Claims, Description, Epoch, HostAddress, IpRoute, LunChoice, LunNumber,
-    LunRecord, MacAddress, Mtu, Name, OS_SERVICE, ProfileMove, Restrictions, Revision, ServiceState, VlanMode, Volume,
-    Wwn,
+    LunRecord, MacAddress, Mtu, Name, OS_SERVICE, ProfileMove, Restrictions, Revision, ServiceState, Storage, VlanMode,
+    Volume, Wwn,
 };
 
 /// Where a vNIC's MAC comes from.
@@ -275,6 +275,8 @@ pub struct Profile {
     /// A former name that all servers keep using, because mount paths, units and scripts depend on it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub local_name: Option<Name>,
+    #[serde(default, skip_serializing_if = "Storage::is_empty")]
+    pub storage: Storage,
     #[serde(default, skip_serializing_if = "Description::is_empty")]
     pub description: Description,
 }

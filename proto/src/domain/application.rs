@@ -7,10 +7,15 @@ use derive_more::Display;
 use serde::{Deserialize, Serialize};
 
 use super::settings::Setting;
-use super::{ClusterGrace, FileSystemType, LunNumber, MountOption, Name, PhaseTime, QuorumGrace, Settings, UnixMillis};
+use super::{
+    ClusterGrace, FileSystemType, LunNumber, Memory, MountOption, Name, PhaseTime, QuorumGrace, Settings, UnixMillis,
+};
 
 /// Labels of a server, or those that a profile requires of a spare.
 pub type Labels = BTreeMap<String, String>;
+
+/// The vHBA of a mount that has a size, and names none.
+pub const DEFAULT_VHBA: &str = "hba0";
 
 /// The settings of a profile or template other than its adapters. They hold only names: the server defines what a
 /// service runs and where mounts go (safety rule "No root through the API").
@@ -31,6 +36,7 @@ pub struct Application {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Mount {
     pub vhba: Name,
+    /// 0 if the mount has a size, because the driver then chooses the LUN.
     pub lun: LunNumber,
     /// `None`: the whole LUN.
     pub partition: Option<u8>,
@@ -43,6 +49,9 @@ pub struct Mount {
     /// A blank LUN gets this file system, unless the mount has used a volume before.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub format: Option<FileSystemType>,
+    /// In bytes. If set, the SAN's driver provides the volume.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub size: Option<u64>,
 }
 
 #[derive(Clone, Copy, Debug, Default, Display, PartialEq, Eq, Serialize, Deserialize)]
@@ -103,14 +112,24 @@ impl Application {
 impl Mount {
     /// Whether a server can change from one to the other while the file system stays mounted.
     pub fn is_mounted_like(&self, other: &Self) -> bool {
-        Self { format: other.format, ..self.clone() } == *other
+        Self { format: other.format, size: other.size, ..self.clone() } == *other
+    }
+
+    /// A volume that the driver creates is blank, so it gets a file system by default.
+    pub fn with_default_format(self) -> Self {
+        let default = (self.size.is_some() && !self.raw).then_some(FileSystemType::Ext4);
+        Self { format: self.format.or(default), ..self }
     }
 }
 
 impl fmt::Display for Mount {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let partition = self.partition.map(|it| format!(" partition {it}")).unwrap_or_default();
-        write!(f, "{} LUN {}{partition}{}", self.vhba, self.lun, if self.read_only { ", read-only" } else { "" })?;
+        match self.size.map(|bytes| Memory::try_from(bytes).map_or(bytes.to_string(), String::from)) {
+            Some(size) => write!(f, "{}, {size}", self.vhba)?,
+            None => write!(f, "{} LUN {}{partition}", self.vhba, self.lun)?,
+        }
+        f.write_str(if self.read_only { ", read-only" } else { "" })?;
         f.write_str(if self.raw { ", raw" } else { "" })?;
         self.format.iter().try_for_each(|kind| write!(f, ", format {kind}"))?;
         self.options.iter().try_for_each(|option| write!(f, ", {option}"))

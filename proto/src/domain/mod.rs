@@ -12,6 +12,7 @@ mod claims;
 mod cluster;
 mod description;
 mod designator;
+mod driver;
 mod failover;
 mod file_system;
 mod grace;
@@ -32,6 +33,7 @@ mod roll;
 mod san;
 mod service;
 mod settings;
+mod storage;
 mod task;
 mod timing;
 mod uplink;
@@ -44,12 +46,13 @@ pub use adapter::{
     TrafficState, Vhba, VhbaTemplate, Vnic, VnicSettings, VnicTemplate, WwnSource, tap_name,
 };
 pub use allowed_macs::{AllowedMacs, AllowedMacsError};
-pub use application::{Application, Labels, Mount, MoveProblem, MoveState, OnServerLoss, ProfileMove};
+pub use application::{Application, DEFAULT_VHBA, Labels, Mount, MoveProblem, MoveState, OnServerLoss, ProfileMove};
 pub use ca_rotation::{CaMember, CaRotation, CaStep};
 pub use claims::{Claims, Digests, MAX_DIGEST_NAME, MAX_DIGESTS};
 pub use cluster::{AdminState, Director, DirectorRole, Rail, RailAddresses, Server};
 pub use description::{Description, DescriptionError};
 pub use designator::{is_registered, is_worldwide, volume_name};
+pub use driver::{DriverAnswer, DriverCall, DriverRefusal, ListedVolume};
 pub use failover::{FailoverCause, FailoverReceipt, HomeMove, PhaseTime, ReceiptMove};
 pub use file_system::{FileSystemType, FileSystemTypeError};
 pub use grace::{ClusterGrace, QuorumGrace, QuorumGraceError};
@@ -71,12 +74,16 @@ pub use roll::{Moves, Reboot, Roll, RollMachine, RollStep};
 pub use san::{
     ChapSecret, FcHba, FcPort, IscsiLogin, IscsiPort, LoginPolicy, LunChoice, LunNumber, MAX_LUNS, MAX_MASKED_WWPNS,
     MAX_PORTALS, MAX_SAN_DISKS, San, SanDigests, SanDisk, SanError, SanFence, SanFiles, SanKind, SanMasks, SanPort,
-    SanProblem, SanSpec, join_portals, port_with_addresses, portal_with_addresses, read_portal,
+    SanProblem, SanSpec, initiator_name, join_portals, port_with_addresses, portal_with_addresses, read_portal,
 };
 pub use service::{MAX_RECOVERY_MOVES, ServiceState};
 pub use settings::{
     DEFAULT_RESTARTS, MAX_DEPENDENCIES, MAX_RESTARTS, OnFailure, Priority, ProfileNames, RestartLimit, Settings,
     StatedSettings,
+};
+pub use storage::{
+    ArrayVolume, Attachment, JobKind, Mapping, Origin, Snapshot, SnapshotPart, Storage, StorageAction, StorageGoal,
+    StorageJob, VolumeStep,
 };
 pub use task::{Goal, Task, TaskEnd, TaskResult};
 pub use timing::Timing;

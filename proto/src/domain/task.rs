@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{MoveProblem, Name, ResourceKey, ResourceKind, Revision, Roll, UnixMillis};
+use super::{MoveProblem, Name, ResourceKey, ResourceKind, Revision, Roll, StorageGoal, UnixMillis};
 
 /// A task is identified by the revision at which it began.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -53,6 +53,7 @@ pub enum Goal {
     Roll(Box<Roll>),
     StopCluster,
     StartCluster,
+    Storage(Box<StorageGoal>),
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -91,7 +92,7 @@ impl Task {
 }
 
 impl Goal {
-    /// `None` for the whole cluster. A subject has at most one unfinished task.
+    /// `None` for the whole cluster. A subject has at most one unfinished task, apart from those for storage.
     pub fn subject(&self) -> Option<(ResourceKind, &Name)> {
         match self {
             Self::Deploy { profile, .. } | Self::Undeploy { profile } | Self::Move { profile, .. } => {
@@ -103,7 +104,12 @@ impl Goal {
             Self::Evacuate { server, .. } | Self::Refill { server } => Some((ResourceKind::Server, server)),
             Self::Drain { director } => Some((ResourceKind::Director, director)),
             Self::Roll(_) | Self::StopCluster | Self::StartCluster => None,
+            Self::Storage(goal) => goal.subject.as_ref().map(|key| (key.kind, &key.name)),
         }
+    }
+
+    pub fn is_for_storage(&self) -> bool {
+        matches!(self, Self::Storage(_))
     }
 
     pub fn profile(&self) -> Option<&Name> {
@@ -122,7 +128,7 @@ impl Goal {
             Self::Evacuate { to, .. } => to.as_ref(),
             Self::Start { .. } | Self::Restart { .. } | Self::Stop { .. } => None,
             Self::Undeploy { .. } | Self::Refill { .. } | Self::Drain { .. } => None,
-            Self::Roll(_) | Self::StopCluster | Self::StartCluster => None,
+            Self::Roll(_) | Self::StopCluster | Self::StartCluster | Self::Storage(_) => None,
         }
     }
 
@@ -149,6 +155,7 @@ impl Goal {
             Self::Refill { server } => follow(ResourceKind::Server, server),
             Self::Drain { director } => follow(ResourceKind::Director, director),
             Self::Roll(roll) => roll.visit_names(follow),
+            Self::Storage(goal) => goal.subject.iter_mut().for_each(|key| follow(key.kind, &mut key.name)),
             Self::StopCluster | Self::StartCluster => {}
         }
     }

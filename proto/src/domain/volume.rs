@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{AdapterId, LunNumber, Name, Profile};
+use super::{AdapterId, LunNumber, Mount, Name, Profile};
 
 /// The name under which the boot LUN of a diskless server counts as a mount.
 pub const ROOT_MOUNT: &str = "root";
@@ -49,6 +49,14 @@ impl MountSource {
 }
 
 impl Profile {
+    /// `None`: the driver has not provided the mount's volume yet.
+    pub fn lun_of(&self, name: &Name, mount: &Mount) -> Option<LunNumber> {
+        if mount.size.is_none() {
+            return Some(mount.lun);
+        }
+        self.storage.volumes.get(name)?.place.map(|(_, lun)| lun)
+    }
+
     /// The source of each mount, and of the boot LUN.
     pub fn mount_sources(&self) -> Vec<(&str, MountSource)> {
         let source = |vhba: &Name, lun: LunNumber, partition: Option<u8>| {
@@ -56,8 +64,9 @@ impl Profile {
             Some(MountSource { adapter, lun: lun.get().into(), partition: partition.map_or(0, u32::from) })
         };
         let mounts = self.application.mounts.iter();
-        let mounts =
-            mounts.filter_map(|(name, mount)| Some((name.as_str(), source(&mount.vhba, mount.lun, mount.partition)?)));
+        let mounts = mounts.filter_map(|(name, mount)| {
+            Some((name.as_str(), source(&mount.vhba, self.lun_of(name, mount)?, mount.partition)?))
+        });
         let root = self.vhbas.iter().find_map(|(name, vhba)| Some((ROOT_MOUNT, source(name, vhba.luns.boot?, None)?)));
         mounts.chain(root).collect()
     }

@@ -85,6 +85,7 @@ fn profile(phase: BindingPhase) -> Profile {
             prepared: None,
         }),
         description: Default::default(),
+        storage: Default::default(),
     }
 }
 

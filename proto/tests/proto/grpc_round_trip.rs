@@ -189,7 +189,14 @@ fn san() -> impl Strategy<Value = San> {
                 None if ports.is_empty() => SanKind::Unreached { login, files },
                 None => SanKind::Iscsi { ports, login },
             };
-            San { allowed_wwn_pools: [name.clone()].into(), name, fence, kind, description: description() }
+            San {
+                allowed_wwn_pools: [name.clone()].into(),
+                name,
+                fence,
+                kind,
+                description: description(),
+                driver: None,
+            }
         },
     )
 }
@@ -238,7 +245,7 @@ fn application() -> impl Strategy<Value = Application> {
         |(vhba, lun, partition, read_only, options)| {
             let raw = !read_only && options.is_empty() && partition.is_none();
             let format = (!raw && !read_only && partition.is_none()).then(|| "xfs".parse().unwrap());
-            Mount { vhba, lun, partition, read_only, options, raw, format }
+            Mount { vhba, lun, partition, read_only, options, raw, format, size: None }
         },
     );
     let on_loss = prop::sample::select(vec![OnServerLoss::Stay, OnServerLoss::Spare]);

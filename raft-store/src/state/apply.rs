@@ -84,6 +84,10 @@ impl State {
         self.note(command, &changes);
         self.commit_problems(command);
         self.commit_tasks(command, &changes.events);
+        self.commit_storage_tasks(command, changes.extras.storage_goal.take(), changes.extras.ended_task.take());
+        if let Some(storage) = changes.extras.storage.take() {
+            self.record.storage = storage;
+        }
         self.commit_ca_change(command);
         self.commit_sources(&command.operation, &changes.events);
         if changes.extras.cluster.is_some() {

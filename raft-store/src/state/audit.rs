@@ -46,6 +46,7 @@ impl State {
         let unseen = refused
             || matches!(command.operation, Operation::AcknowledgeProblem { .. } | Operation::ConfirmOff { .. })
             || matches!(&command.operation, Operation::ChangeTask(change) if change.is_requested())
+            || matches!(&command.operation, Operation::ChangeStorage(change) if change.is_requested())
             || matches!(&command.operation, Operation::ChangeCa(change) if change.is_audited())
             || matches!(command.operation, Operation::Finalize { level, .. } if self.cluster().is_some() && Some(level) > self.record.level)
             || matches!(
@@ -266,6 +267,7 @@ fn describe(operation: &Operation) -> (&'static str, String, String) {
             (verb, format!("problems/{}", problem.name), format!(": {}", cut(&problem.text)))
         }
         ChangeTask(change) => describe_task_change(change),
+        ChangeStorage(change) => change.describe(),
         ChangeCa(change) => describe_ca_change(change),
     }
 }

@@ -135,6 +135,7 @@ impl State {
     /// `ahead` must be greater than for any earlier branch.
     pub(crate) fn branch_off(&mut self, own: &Name, store_id: &str, id: u64, ahead: u64) {
         self.cancel_tasks();
+        self.forget_storage_jobs();
         let from = self.record.revision;
         self.record.branches.push(Branch { id, from });
         // The revision must advance too, because a deleted adapter that is recreated takes it as its first epoch.

@@ -20,9 +20,10 @@ impl State {
         self.record.stop.as_ref()
     }
 
-    /// Set if the profile must stop and unmount, because the cluster is stopped.
+    /// Set if the profile must stop and unmount, because the cluster is stopped or a snapshot is being restored.
     pub fn halted_since(&self, profile: &Name) -> Option<Revision> {
-        self.cluster_stop().filter(|stop| !stop.spared.contains(profile)).map(|stop| stop.since)
+        let for_restore = self.profiles().get(profile).and_then(|stored| stored.value.storage.halted_since());
+        self.cluster_stop().filter(|stop| !stop.spared.contains(profile)).map(|stop| stop.since).max(for_restore)
     }
 
     pub(super) fn stop_cluster(&mut self) {

@@ -9,7 +9,10 @@ use twinrail_proto::domain::{
 };
 
 use super::compatibility::rules;
-use super::{CaChange, Former, LinkSpeeds, MoveStep, Premise, ProfileSpec, RequestId, TaskChange, VhbaSpec, VnicSpec};
+use super::{
+    CaChange, Former, LinkSpeeds, MoveStep, Premise, ProfileSpec, RequestId, StorageChange, TaskChange, VhbaSpec,
+    VnicSpec,
+};
 
 /// One change of the replicated state, as it is stored in the Raft log.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -460,6 +463,7 @@ pub enum Operation {
     },
     ChangeTask(TaskChange),
     ChangeCa(CaChange),
+    ChangeStorage(StorageChange),
 }
 
 impl Command {

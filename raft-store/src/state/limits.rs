@@ -22,6 +22,14 @@ pub const MAX_ACCESS_LISTS: usize = 256;
 pub const MAX_TEMPLATES: usize = 1_000;
 /// Profiles of a cluster: an updating template may change all of them in one command.
 pub const MAX_PROFILES: usize = 10_000;
+/// Managed volumes of a cluster, including those of snapshots: the leader searches them for work after each change.
+pub const MAX_VOLUMES: usize = 50_000;
+/// Snapshots of one profile: they are part of it, so each of its changes copies them.
+pub const MAX_SNAPSHOTS: usize = 128;
+/// The size of a mount, in bytes. A smaller one has no room for a journal, and is probably a number without its unit.
+pub const MOUNT_BYTES: std::ops::RangeInclusive<u64> = 16 << 20..=1 << 50;
+/// `mkfs.xfs` refuses a smaller disk.
+pub const MIN_XFS_BYTES: u64 = 300 << 20;
 /// Users of a cluster: finding a renamed caller by key searches all of them.
 pub const MAX_USERS: usize = 1_000;
 /// Revoked keys of deleted servers and forgotten machines. The oldest is dropped; its certificate has long expired.

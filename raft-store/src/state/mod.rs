@@ -51,6 +51,9 @@ mod restored;
 mod shared;
 mod sources;
 mod specs;
+mod storage;
+mod storage_change;
+mod storage_record;
 mod stored_resource;
 mod task_change;
 mod tasks;
@@ -82,6 +85,7 @@ pub use rejection::{Rejection, RejectionKind, Unfitness};
 pub use shared::Shared;
 pub use sources::Kept;
 pub use specs::{Premise, ProfileSpec, VhbaSpec, VnicSpec};
+pub use storage_change::{CloneSpec, JobStep, StepResult, StorageChange, UnknownVolume};
 pub use task_change::TaskChange;
 
 use index::Index;

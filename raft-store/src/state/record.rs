@@ -13,6 +13,7 @@ use twinrail_proto::domain::{
 use super::bandwidth::{Link, LinkSpeeds};
 use super::cluster_stop::ClusterStop;
 use super::identity::History;
+use super::storage_record::StorageRecord;
 use super::{Change, Shared};
 
 /// The point at which a recovered or restored cluster diverged from the former cluster.
@@ -158,6 +159,8 @@ pub(super) struct Record {
     pub stop: Option<ClusterStop>,
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub sources: Shared<BTreeMap<String, Source>>,
+    #[serde(skip_serializing_if = "StorageRecord::is_empty")]
+    pub storage: StorageRecord,
     pub answers: OrdMap<Revision, Shared<Answer>>,
     pub audit: Vector<Shared<AuditEntry>>,
 }

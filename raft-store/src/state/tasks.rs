@@ -5,8 +5,8 @@
 use std::collections::BTreeMap;
 
 use twinrail_proto::domain::{
-    AdminState, Director, FailoverCause, Goal, Name, ProfileMove, Resource, ResourceKind, Revision, Roll, Task,
-    TaskEnd, TaskResult,
+    AdminState, Director, FailoverCause, Goal, Name, ProfileMove, Resource, ResourceKind, Revision, Roll, StorageGoal,
+    Task, TaskEnd, TaskResult,
 };
 
 use super::audit::cut;
@@ -81,7 +81,7 @@ impl State {
 
     /// The subject `None` is the whole cluster.
     pub fn unfinished_task_of(&self, subject: Option<(ResourceKind, &Name)>) -> Option<(Revision, &Task)> {
-        self.unfinished_tasks().find(|(_, task)| task.goal.subject() == subject)
+        self.unfinished_tasks().find(|(_, task)| task.goal.subject() == subject && !task.goal.is_for_storage())
     }
 
     pub(super) fn check_task_change(&self, change: &TaskChange) -> Result<(), Rejection> {
@@ -131,6 +131,28 @@ impl State {
         self.drop_oldest_tasks();
     }
 
+    /// A new task dismisses the failure of the same action, which it repeats.
+    pub(super) fn commit_storage_tasks(
+        &mut self,
+        command: &Command,
+        begun: Option<StorageGoal>,
+        ended: Option<(Revision, TaskResult)>,
+    ) {
+        if let Some((id, result)) = ended {
+            self.end_task(id, result);
+        }
+        let Some(goal) = begun else { return };
+        self.dismiss_tasks(|task| {
+            matches!(&task.goal, Goal::Storage(other) if other.subject == goal.subject && other.action == goal.action)
+        });
+        let task = self.new_task(Goal::Storage(Box::new(goal)), &command.actor, None);
+        self.record.tasks.insert(self.record.revision, task);
+    }
+
+    fn new_task(&self, goal: Goal, actor: &str, parent: Option<Revision>) -> Task {
+        Task { goal, actor: cut(actor), began: self.record.last_at, parent, end: None, dismissed: false }
+    }
+
     /// A restored or recovered cluster must not continue what its former self was doing, least of all an upgrade.
     pub(super) fn cancel_tasks(&mut self) {
         let end = TaskEnd { at: self.record.last_at, result: TaskResult::Cancelled };
@@ -156,10 +178,11 @@ impl State {
         let id = self.record.revision;
         self.end_task_of(goal.subject(), TaskResult::Replaced(id));
         // A deployment that has failed may still succeed by a start.
-        let is_superseded = |task: &Task| task.goal.is_for_service() || !goal.is_for_service();
+        let is_superseded =
+            |task: &Task| !task.goal.is_for_storage() && (task.goal.is_for_service() || !goal.is_for_service());
         self.dismiss_tasks(|task| task.goal.subject() == goal.subject() && is_superseded(task));
         let parent = self.running_roll().map(|(id, _)| id).filter(|_| matches!(goal, Goal::Drain { .. }));
-        let task = Task { goal, actor: cut(actor), began: self.record.last_at, parent, end: None, dismissed: false };
+        let task = self.new_task(goal, actor, parent);
         self.record.tasks.insert(id, task);
     }
 

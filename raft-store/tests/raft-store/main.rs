@@ -15,6 +15,7 @@ mod state_pools;
 mod state_properties;
 mod state_rejections;
 mod state_renames;
+mod state_storage;
 mod state_support;
 mod store;
 mod stored_form;

@@ -35,6 +35,7 @@ const VALUES: &[Case] = &[
         Some("request_id"), None, "another operation"),
     case!("", "recall request=r" => Aborted, "REQUEST_NOT_REMEMBERED", Some("request_id"), None, "'r'"),
     case!("", "cancel-upgrade" => FailedPrecondition, "TASK_REFUSED", None, None, "no upgrade is running"),
+    case!(STORED, "snapshot db s" => FailedPrecondition, "STORAGE_REFUSED", None, None, "no writable mount"),
     case!("", "found other" => FailedPrecondition, "OTHER_CLUSTER", Some("cluster"), None, "'demo', not 'other'"),
     case!("", "qos bad priority=8" => InvalidArgument, "INVALID_VALUE", Some("qos_policy.priority"), None, "0 to 7"),
     case!("", "qos bad min=2 max=1" => InvalidArgument, "INVALID_VALUE", Some("qos_policy.min_mbps"), None, "above"),

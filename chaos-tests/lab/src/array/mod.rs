@@ -32,6 +32,9 @@ const STARTS_WITHIN: Duration = Duration::from_secs(10);
 /// Every target's name is this and a word.
 const NAME_PREFIX: &str = "iqn.2026-11.example.twinrail:";
 
+/// The target whose volumes a driver manages, and its SAN.
+pub const MANAGED: &str = "managed";
+
 /// Which software the array is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
 pub enum Make {
@@ -70,6 +73,20 @@ impl Disk {
         made.with_context(|| format!("could not create the disk {}", medium.display()))?;
         Ok((folder, medium))
     }
+}
+
+/// The directors share one directory of definitions.
+pub fn define_driver(lab: &Lab, name: &str, command: &[&str]) -> Result<()> {
+    let directory = lab.run_dir().join("drivers.d");
+    let definition = format!("command = {}\n", toml::Value::from(command.to_vec()));
+    let written = std::fs::create_dir_all(&directory)
+        .and_then(|()| std::fs::write(directory.join(format!("{name}.toml")), definition));
+    written.with_context(|| format!("could not write to {}", directory.display()))
+}
+
+/// The command that creates the SAN [`MANAGED`].
+pub fn managed_san_line(driver: &str) -> String {
+    format!("san create {MANAGED} --port iscsi://{ARRAY}:{PORT}/{NAME_PREFIX}{MANAGED} --driver {driver}")
 }
 
 /// The array's addresses, from 1 on. It has the first one from the start.

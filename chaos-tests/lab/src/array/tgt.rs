@@ -17,7 +17,9 @@ use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
 
-use super::{ArrayControl, Disk, NAME_PREFIX, PORT, STARTS_WITHIN, Slowness, compile_shim, initiator};
+use super::{
+    ArrayControl, Disk, MANAGED, NAME_PREFIX, PORT, STARTS_WITHIN, Slowness, compile_shim, define_driver, initiator,
+};
 use crate::layout::{ARRAY, ARRAY_NAME};
 use crate::requirements::on_path;
 use crate::scenario::wait_until;
@@ -93,6 +95,22 @@ impl Array {
     /// As a SAN's port is written: `iscsi://10.73.1.200:3260/iqn…`
     pub fn uri(&self, target: &str) -> String {
         format!("iscsi://{}/{}", self.portal(), Self::target_name(target))
+    }
+
+    /// Defines the driver `tgt` on all directors, for the target [`MANAGED`]. `wrapper` precedes its command.
+    pub fn define_driver(&self, lab: &Lab, wrapper: &[&str]) -> Result<()> {
+        std::fs::create_dir_all(self.volumes())?;
+        let socket = format!("TGT_IPC_SOCKET={}", self.socket().display());
+        let (volumes, target) = (self.volumes().display().to_string(), Self::target_name(MANAGED));
+        let program = lab.programs.twinrail()?.display().to_string();
+        let driver = ["env", &socket, &program, "driver", "tgt", &volumes, &target];
+        shell::run(Command::new(driver[0]).args(&driver[1..]).arg("--present"))?;
+        define_driver(lab, "tgt", &[wrapper, &driver].concat())
+    }
+
+    /// The directory of the driver's files.
+    pub fn volumes(&self) -> PathBuf {
+        self.folder.join("volumes")
     }
 
     /// The medium of a LUN.

@@ -5,7 +5,7 @@ use std::time::Duration;
 use anyhow::Result;
 
 use super::narrator::{Narrator, Step, run};
-use crate::array::Array;
+use crate::array::{Array, managed_san_line};
 use crate::cluster::APPEARS_WITHIN;
 use crate::measure::clock::{self, milliseconds};
 use crate::web::{POOL_LINE, Site};
@@ -25,12 +25,25 @@ pub fn shorten_takeovers(cli: &Cli, step: &Step) -> Result<()> {
     run(cli, step, &format!("cluster update --server-lost-after {LOST_AFTER:?}"))
 }
 
-pub fn tell(lab: &mut Lab, array: &mut Array, narrator: &mut Narrator) -> Result<()> {
+pub fn tell(lab: &mut Lab, array: &Array, narrator: &mut Narrator) -> Result<()> {
     let [first, second, spare] = SERVERS;
     let site = narrator.step(
         "A web server, its IP address and its ext4 disk become one profile",
-        "The server's agent sets the address, mounts the disk and starts BusyBox httpd.",
+        "The SAN's driver creates the disk. The server's agent formats and mounts it, and starts BusyBox httpd.",
         |step| deploy(lab, array, step),
+    )?;
+    narrator.step(
+        "A snapshot brings back a deleted page",
+        "Writes pause while the array takes the snapshot. The restore keeps the replaced data as another snapshot.",
+        |step| {
+            let cli = lab.any_cli()?;
+            run(&cli, step, &format!("snapshot create {PROFILE} good"))?;
+            lab.script(first, &format!("rm {}/starts", site.directory(lab, first)))?;
+            run(&cli, step, &format!("snapshot restore {PROFILE} good"))?;
+            site.wait_for_starts(lab, &[first, first])?;
+            step.note(&format!("http://{}/starts is back", site.address));
+            Ok(())
+        },
     )?;
     narrator.step(
         &format!("The web server moves to {second}"),
@@ -38,7 +51,7 @@ pub fn tell(lab: &mut Lab, array: &mut Array, narrator: &mut Narrator) -> Result
         |step| {
             let at = clock::now();
             run(&lab.any_cli()?, step, &format!("profile move {PROFILE} --server {second}"))?;
-            site.wait_for_starts(lab, &[first, second])?;
+            site.wait_for_starts(lab, &[first, first, second])?;
             answered(step, &site, at, MOVES_WITHIN);
             Ok(())
         },
@@ -51,7 +64,7 @@ pub fn tell(lab: &mut Lab, array: &mut Array, narrator: &mut Narrator) -> Result
         |step| {
             let mac = lab.mac_of(second, PROFILE)?;
             let at = lab.power_cut(second)?;
-            site.wait_for_starts(lab, &SERVERS)?;
+            site.wait_for_starts(lab, &[first, first, second, spare])?;
             answered(step, &site, at, LOST_AFTER.as_millis() as u64 + TAKES_OVER_WITHIN);
             step.promise(lab.mac_of(spare, PROFILE)? == mac, &format!("{spare} has the same MAC"));
             Ok(())
@@ -60,12 +73,14 @@ pub fn tell(lab: &mut Lab, array: &mut Array, narrator: &mut Narrator) -> Result
     lab.power_on(second)
 }
 
-fn deploy(lab: &Lab, array: &mut Array, step: &Step) -> Result<Site> {
+fn deploy(lab: &Lab, array: &Array, step: &Step) -> Result<Site> {
     let ([first, _, spare], cli) = (SERVERS, lab.any_cli()?);
     run(&cli, step, &format!("server update {spare} --spare"))?;
     run(&cli, step, POOL_LINE)?;
-    Site::lines(array, PROFILE).iter().for_each(|line| step.command(&format!("twinrail {line}")));
-    let site = Site::create(&cli, array, PROFILE)?.format()?;
+    array.define_driver(lab, &[])?;
+    run(&cli, step, &managed_san_line("tgt"))?;
+    run(&cli, step, &Site::managed_line(PROFILE, "size=32MiB"))?;
+    let site = Site::managed(&cli, &array.volumes(), PROFILE)?;
     run(&cli, step, &format!("profile deploy {PROFILE} --server {first}"))?;
     site.wait_for_starts(lab, &[first])?;
     cli.wait_until("cluster show", APPEARS_WITHIN, |it| it["spareCoverage"]["serverLossesCovered"] == 1)?;

@@ -31,19 +31,20 @@ pub const OTHERS: &str = "other-";
 const ATTACH_WITHIN: Duration = Duration::from_secs(20);
 const MEBIBYTES: u64 = 256;
 
+/// Creates `main` in the directory `$1`, with the programs in `$0`.
+///
 /// The settings keep PostgreSQL out of the host's /run and /dev/shm. Durability has its defaults.
-const CREATE_DATABASE: &str = r#"
-install -d -o postgres image/main
-runuser -u postgres -- "$0/initdb" --no-sync --no-locale --data-checksums --auth=trust --wal-segsize=1 image/main
-echo 'host all postgres samenet trust' >> image/main/pg_hba.conf
-cat >> image/main/postgresql.conf << END
+pub const CREATE_DATABASE: &str = r#"
+cd "$1"
+install -d -o postgres main
+runuser -u postgres -- "$0/initdb" --no-sync --no-locale --data-checksums --auth=trust --wal-segsize=1 main
+echo 'host all postgres samenet trust' >> main/pg_hba.conf
+cat >> main/postgresql.conf << END
 unix_socket_directories = ''
 dynamic_shared_memory_type = sysv
 shared_buffers = 16MB
 recovery_init_sync_method = syncfs
 END
-mkfs.ext4 -q -F -b 4096 -E lazy_itable_init=0 -d image "$1"
-rm -r image
 "#;
 
 /// Starts the cluster and the array, and deploys an empty database on the first server.
@@ -52,9 +53,12 @@ pub fn deploy(lab: &mut Lab) -> Result<Array> {
     define_application(lab)?;
     let cli = lab.start_cluster()?;
     let array = add_array(lab, &cli, Some(Slowness::NONE), &[(LUN, MEBIBYTES)])?;
-    let mut create = Command::new("sh");
-    create.args(["-euc", CREATE_DATABASE, PROGRAMS]).arg(array.medium(TARGET, LUN));
-    shell::run(create.current_dir(lab.run_dir()))?;
+    let image = lab.run_dir().join("image");
+    fs::create_dir(&image)?;
+    shell::run(Command::new("sh").args(["-euc", CREATE_DATABASE, PROGRAMS]).arg(&image))?;
+    let options = ["-q", "-F", "-b", "4096", "-E", "lazy_itable_init=0", "-d"];
+    shell::run(Command::new("mkfs.ext4").args(options).arg(&image).arg(array.medium(TARGET, LUN)))?;
+    fs::remove_dir_all(image)?;
     cli.run_all(network_lines())?;
     match lab.layout.compact {
         true => share_servers(lab, &cli)?,
@@ -96,7 +100,7 @@ pub fn server(cli: &Cli) -> Result<String> {
 }
 
 /// A hang during a start or a stop lasts for `timeout_s`, so its default would exceed the time allowed for a recovery.
-fn define_application(lab: &mut Lab) -> Result<()> {
+pub fn define_application(lab: &mut Lab) -> Result<()> {
     let script = lab.run_dir().join("postgresql.sh").display().to_string();
     fs::write(&script, include_str!("service.sh").replace("PROGRAMS", PROGRAMS))?;
     fs::set_permissions(&script, PermissionsExt::from_mode(0o755))?;

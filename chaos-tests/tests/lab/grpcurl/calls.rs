@@ -113,6 +113,19 @@ pub const CALLS: &[Call] = &[
     answers("VhbaService/ListVhbas", r#"{"parent": "profiles/db-1"}"#, &[("/vhbas/1/name", r#""profiles/db-1/vhbas/hba1""#)]),
     answers("VhbaService/DeleteVhba", r#"{"name": "profiles/db-1/vhbas/hba1"}"#, &[("/outcome/effects/0/change", r#""CHANGE_TYPE_DELETED""#)]),
 
+    // Volumes, on a SAN without a driver. The tests in `snapshots` have one.
+    answers("VolumeService/ListVolumes", r#"{"askArrays": true}"#, &[("/volumes", "null")]),
+    answers("VolumeService/ListSnapshots", r#"{"parent": "profiles/db-1"}"#, &[("/snapshots", "null")]),
+    refuses("VolumeService/AttachVolume", r#"{"name": "volumes/none", "profile": "profiles/db-1", "mount": "data"}"#, &["RESOURCE_NOT_FOUND"]),
+    refuses("VolumeService/DeleteVolume", r#"{"name": "volumes/none"}"#, &["RESOURCE_NOT_FOUND"]),
+    refuses("VolumeService/CreateSnapshot", r#"{"parent": "profiles/db-1", "snapshotId": "s"}"#, &["STORAGE_REFUSED", "no writable mount"]),
+    refuses("VolumeService/RestoreSnapshot", r#"{"name": "profiles/db-1/snapshots/s"}"#, &["RESOURCE_NOT_FOUND"]),
+    refuses("VolumeService/DeleteSnapshot", r#"{"name": "profiles/db-1/s"}"#, &["BadRequest", "name"]),
+    refuses("VolumeService/CloneProfile", r#"{"snapshot": "profiles/db-1/snapshots/s", "profileId": "copy", "vlan": 9}"#, &["RESOURCE_NOT_FOUND"]),
+    refuses("VolumeService/FreezeProfile", r#"{"name": "profiles/db-1", "duration": "301s"}"#, &["BadRequest", "duration"]),
+    refuses("VolumeService/ThawProfile", r#"{"name": "profiles/db-1"}"#, &["not deployed"]),
+    refuses("VolumeService/TestDriver", r#"{"name": "sans/array"}"#, &["has no driver"]),
+
     // Servers; the profile goes to one, to another, and away.
     answers("ServerService/CreateServer", r#"{"serverId": "s9", "server": {"spare": true}}"#, &[("/server/name", r#""servers/s9""#)]),
     answers("ServerService/UpdateServer", r#"{"server": {"name": "servers/s9", "maxAdapters": 3}}"#, &[("/server/maxAdapters", "3")]),

@@ -168,6 +168,7 @@ fn profile(called: &str, server: &str, options: &[&str]) -> Profile {
         lun_records: Vec::new(),
         local_name: None,
         description: Default::default(),
+        storage: Default::default(),
     }
 }
 

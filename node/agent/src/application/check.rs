@@ -150,7 +150,7 @@ mod tests {
     async fn check(keys: &str) -> String {
         let variables = [("TWINRAIL_PROFILE", "shop".to_owned())];
         let (network, profile) = (&Network::default(), &"shop".parse().unwrap());
-        let surroundings = Surroundings { network, mount_dir: "/mnt".as_ref(), profile };
+        let surroundings = Surroundings { network, mount_dir: "/mnt".as_ref(), profile, original: None };
         match run(&toml::from_str(keys).unwrap(), None, &variables, &surroundings).await {
             Ok(_) => "passed".to_owned(),
             Err(Failure::Service(text)) => format!("failed: {text}"),

@@ -24,8 +24,11 @@ pub fn command_in(config: &ServerConfig, profile: &Name, program: &OsStr) -> Res
             "this server has no profile {profile} with its own network; see `twinrail profile show {profile}`"
         ));
     }
-    let mut command = Surroundings { network: &network, mount_dir: &config.mount_dir, profile }.command(program)?;
-    command.envs(Setup::load(&records, profile).service.iter().flat_map(|service| service.variables()));
+    let service = Setup::load(&records, profile).service;
+    let original = service.as_ref().and_then(|service| service.original.as_ref());
+    let mut command =
+        Surroundings { network: &network, mount_dir: &config.mount_dir, profile, original }.command(program)?;
+    command.envs(service.iter().flat_map(|service| service.variables()));
     Ok(command.into_std())
 }
 
@@ -66,6 +69,7 @@ pub async fn stop_all(config: &ServerConfig, machine_id: &str) -> Vec<String> {
                 network: &Network::own(&records, &profile),
                 mount_dir: &config.mount_dir,
                 profile: &profile,
+                original: None,
             }
             .remove();
             unmounted

@@ -34,7 +34,9 @@ mod exits;
 mod file_systems;
 mod foreign;
 mod formatting;
+mod freeze;
 mod gateways;
+mod growth;
 mod guard;
 mod http_get;
 mod kernel_log;
@@ -84,7 +86,9 @@ use twinrail_common::status::reason::problem;
 use twinrail_failover::Moment;
 use twinrail_failover::spares::Defined;
 use twinrail_proto::domain::{AdapterId, MountSource, Name};
-use twinrail_proto::grpc::internal::v1::{ApplicationReport, DefinedApplication, DirectorMessage};
+use twinrail_proto::grpc::internal::v1::{
+    ApplicationReport, DefinedApplication, DirectorMessage, FreezeResult, FreezeStep,
+};
 use twinrail_proto::grpc::v1::{Problem, Reason};
 use twinrail_storage::commands::initiator::Timeouts;
 
@@ -147,6 +151,7 @@ pub struct Shared {
     /// By profile: see [`volumes::mounted_luns`].
     awaited_disks: Mutex<BTreeMap<Name, Vec<MountSource>>>,
     pub permits: Permits,
+    freezes: freeze::Freezes,
     pub logbooks: logbook::Logbooks,
     /// The driver of the watchdog. Empty if there is none.
     pub watchdog: Mutex<String>,
@@ -167,6 +172,7 @@ impl Applications {
             catalog: Catalog::new(config),
             surveyed: Mutex::default(),
             logbooks: Default::default(),
+            freezes: Default::default(),
             mount_dir: config.mount_dir.clone(),
             permits: Permits::load(&records, &inherited, clock::now()),
             state_dir: config.state_dir.clone(),
@@ -186,6 +192,7 @@ impl Applications {
         let mut tasks = JoinSet::new();
         let asking = shared.clone();
         tasks.spawn(async move { match asking.permits.keep_asking().await {} });
+        tasks.spawn(freeze::thaw_inherited(shared.records.clone()));
         tasks.spawn(units::keep_checking(shared.clone()));
         tasks.spawn(survey::keep_surveying(shared.clone()));
         tasks.spawn(steering_keeper::keep_steering(shared.clone()));
@@ -361,6 +368,10 @@ impl Shared {
             let found = survey::examine(&application).await;
             self.surveyed.lock().insert(application.name, found);
         }
+    }
+
+    pub async fn freeze(&self, step: &FreezeStep) -> FreezeResult {
+        self.freezes.step(step, &self.records, &self.catalog).await
     }
 
     /// Whether the path is where the agent mounts file systems.

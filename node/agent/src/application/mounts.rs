@@ -2,7 +2,7 @@
 
 #![expect(clippy::disallowed_methods, reason = "/dev, and the agent's own links")]
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
@@ -44,6 +44,13 @@ pub struct Mounted {
     /// The [`disk_sequence`] of `node`.
     #[serde(default)]
     pub sequence: Option<u64>,
+    /// The size of the device when it was mounted.
+    #[serde(default = "unknown_size")]
+    pub bytes: u64,
+}
+
+fn unknown_size() -> u64 {
+    u64::MAX
 }
 
 impl Mounted {
@@ -57,6 +64,7 @@ impl Mounted {
             cluster_name: String::new(),
             fingerprint: node.fingerprint.clone(),
             sequence: disk_sequence(&node.path),
+            bytes: unknown_size(),
         };
         let disk = &mounted.disk;
         let device = mounted.device();
@@ -73,7 +81,7 @@ impl Mounted {
             true => contents::raw_disk(&device, &label, is_worldwide(&node.identity)).await?,
             false => contents::file_system(&device, &label).await?,
         };
-        Ok(Self { kind, cluster_name: cluster_name(&node.identity, &uuid), ..mounted })
+        Ok(Self { kind, cluster_name: cluster_name(&node.identity, &uuid), bytes: size_of(&device), ..mounted })
     }
 
     pub fn is_mounted(&self) -> bool {
@@ -227,6 +235,15 @@ impl Mounted {
     async fn run(&self, program: &str, option: &str) -> Result<(), String> {
         tool(Command::new(program).arg(option).arg(&self.path), "", TIMEOUT).await.map(drop)
     }
+}
+
+/// The size of a block device. 0 if it does not exist.
+pub fn size_of(device: &Path) -> u64 {
+    let sectors = || {
+        let file = Path::new("/sys/class/block").join(device.canonicalize().ok()?.file_name()?).join("size");
+        std::fs::read_to_string(file).ok()?.trim().parse::<u64>().ok()
+    };
+    sectors().unwrap_or(0) * 512
 }
 
 /// Fails unless each of these block devices can be read promptly.

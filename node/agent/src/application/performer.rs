@@ -18,6 +18,7 @@ use twinrail_proto::grpc::v1::{ApplicationStatus, Problem, Reason};
 use super::boot_record::BootRecord;
 use super::diagnosis::Diagnosis;
 use super::formatting::{Unclaimed, format_blank_disks};
+use super::growth::Growth;
 use super::logbook::Logbook;
 use super::monitor::Monitor;
 use super::network::Network;
@@ -63,6 +64,7 @@ pub struct Performer {
     addresses: Vec<String>,
     findings: Findings,
     diagnosis: Diagnosis,
+    growth: Growth,
     logbook: Arc<Logbook>,
     reports: watch::Sender<Option<Reported>>,
 }
@@ -94,6 +96,7 @@ impl Performer {
             addresses: Vec::new(),
             findings: Findings::default(),
             diagnosis: Diagnosis::default(),
+            growth: Growth::default(),
             logbook,
             reports,
         }
@@ -166,7 +169,7 @@ impl Performer {
 
     fn remove_own_network(&self) {
         let network = &Network::own(&self.shared.records, &self.profile);
-        Surroundings { network, mount_dir: &self.shared.mount_dir, profile: &self.profile }.remove();
+        Surroundings { network, mount_dir: &self.shared.mount_dir, profile: &self.profile, original: None }.remove();
     }
 
     /// A changed check applies to a service that is already running.
@@ -242,7 +245,9 @@ impl Performer {
         let config = plan.service.as_ref().and_then(|name| self.shared.application(name).ok());
         let check =
             config.map(|config| self.diagnosis.check(config.check.as_ref().map(|check| check.interval_s), results));
-        ApplicationStatus { check, ..self.diagnosis.status(&goal) }
+        let mut status = ApplicationStatus { check, ..self.diagnosis.status(&goal) };
+        status.warnings.extend(self.growth.problems(plan, self.setup.mounts()));
+        status
     }
 
     async fn rest(
@@ -277,6 +282,9 @@ impl Performer {
 
     async fn perform(&mut self, action: Action, situation: Option<&Situation>) -> Result<Outcome, Problem> {
         let here = || situation.expect("only a profile that is here needs this action");
+        if action.changes_application() {
+            self.shared.freezes.interrupt(&self.profile);
+        }
         match action {
             Action::Rest(_) | Action::Leave => {}
             Action::Pause => sleep(CHECK_EVERY).await,
@@ -408,7 +416,9 @@ impl Performer {
                 return Ok(Outcome::AwaitsClaim);
             }
         }
-        self.setup.mount(&mounts).await.map(|()| Outcome::Done)
+        self.setup.mount(&mounts).await?;
+        self.growth.follow(plan, self.setup.mounts(), &self.logbook).await;
+        Ok(Outcome::Done)
     }
 
     async fn start(&mut self, plan: &Plan) -> Result<(), Problem> {
@@ -422,6 +432,7 @@ impl Performer {
             profile: self.profile.clone(),
             mount_directory: self.mount_directory(),
             addresses: self.addresses.join(" "),
+            original: plan.original.clone(),
             cgroup: None,
             network: plan.network.clone(),
             network_id: None,

@@ -31,6 +31,12 @@ pub struct Plan {
     pub mounts: BTreeMap<Name, Disk>,
     /// The mounts that ask for a blank LUN to be formatted. A change of these remounts nothing.
     pub formats: BTreeMap<Name, FileSystemType>,
+    /// The size of each mount's volume, if a driver has provided it.
+    pub owned: BTreeMap<Name, u64>,
+    /// The mounts for which it has not done so yet.
+    pub awaited_mounts: Vec<String>,
+    /// See [`Surroundings::original`](super::surroundings::Surroundings::original).
+    pub original: Option<Name>,
     pub service: Option<Name>,
     /// Another server is the target of a live move.
     pub prepared_elsewhere: bool,
@@ -114,6 +120,8 @@ pub struct Node {
     pub identity: String,
     /// See [`Unit::fingerprint`](twinrail_storage::disks::Unit::fingerprint).
     pub fingerprint: String,
+    /// A change of it wakes the profile's task.
+    pub bytes: u64,
 }
 
 impl Assigned {
@@ -125,6 +133,7 @@ impl Assigned {
         // Claims end only when a report omits them.
         let has_claims = granted.as_ref().is_some_and(|granted| !granted.claims.is_empty());
         let is_needed = has_application || has_claims || plan.network.is_own() || plan.stopping_since != 0;
+        let is_needed = is_needed || !plan.awaited_mounts.is_empty();
         let is_here = !profile.releasing && !profile.prepared;
         Ok((is_here && is_needed).then_some(Self { revision: profile.revision, plan, granted }))
     }
@@ -163,7 +172,7 @@ impl Plan {
             Ok(Nic { adapter: it.adapter, device: it.name.parse()?, addresses, routes, network: network.clone() })
         };
         let mount =
-            |&wire::AssignedMount { ref name, adapter, lun, partition, read_only, ref options, raw, format: _ }| {
+            |&wire::AssignedMount { ref name, adapter, lun, partition, read_only, ref options, raw, .. }| {
                 let options = options.iter().map(|option| option.parse()).collect::<Result<_, _>>()?;
                 Ok::<_, MessageError>((
                     name.parse()?,
@@ -172,8 +181,12 @@ impl Plan {
             };
         // A type that this agent does not know leaves the disk blank, which is then reported.
         let format = |mount: &wire::AssignedMount| Some((mount.name.parse().ok()?, mount.format.parse().ok()?));
+        let size = |mount: &wire::AssignedMount| mount.name.parse().ok().zip(Some(mount.bytes).filter(|it| *it > 0));
         Ok(Self {
             formats: profile.mounts.iter().filter_map(format).collect(),
+            owned: profile.mounts.iter().filter_map(size).collect(),
+            awaited_mounts: profile.awaited_mounts.clone(),
+            original: profile.original.parse().ok(),
             bound_since: profile.bound_since,
             stopping_since: profile.stopping_since,
             nics: profile.vnics.iter().filter(|it| !it.addresses.is_empty()).map(nic).collect::<Result<_, _>>()?,
@@ -239,6 +252,10 @@ impl Plan {
                 format!("{}: {}", it.name, cause.text),
             ))
         });
+        if let Some(mount) = self.awaited_mounts.first() {
+            let text = format!("the driver has not provided the volume of mount {mount}; see `twinrail volume list`");
+            missing = Some(problem(Reason::VolumePending, text));
+        }
         let mut nodes = BTreeMap::new();
         for (name, disk) in &self.mounts {
             let mut luns = adapters().filter(|it| it.id == disk.adapter).flat_map(|it| &it.luns);
@@ -252,6 +269,7 @@ impl Plan {
                             path: PathBuf::from(&lun.device),
                             identity: lun.identity.clone(),
                             fingerprint: lun.fingerprint.clone(),
+                            bytes: lun.bytes,
                         },
                     );
                     continue;

@@ -48,6 +48,8 @@ pub struct Service {
     pub config: ApplicationConfig,
     pub profile: Name,
     pub mount_directory: PathBuf,
+    /// See [`Surroundings::original`].
+    pub original: Option<Name>,
     /// Without prefix lengths, separated by spaces.
     pub addresses: String,
     /// A script's control group. The next agent, or `server leave`, may run in another group than the one above it.
@@ -83,7 +85,7 @@ impl Service {
 
     pub fn surroundings(&self) -> Surroundings<'_> {
         let mount_dir = self.mount_directory.parent().unwrap_or(&self.mount_directory);
-        Surroundings { network: &self.network, mount_dir, profile: &self.profile }
+        Surroundings { network: &self.network, mount_dir, profile: &self.profile, original: self.original.as_ref() }
     }
 
     /// False also if the namespace was removed under the service.

@@ -2,7 +2,7 @@
 //! that they can reach.
 //!
 //! The mounts are in `MOUNT_DIR/self`, and also at their usual path. A copy whose files still name the original's
-//! directory thus finds nothing there, and cannot create it.
+//! directory thus never reaches the original's data. A clone finds its own mounts there.
 
 #![expect(clippy::disallowed_methods, reason = "the agent's directories, and the resolver's configuration")]
 
@@ -25,6 +25,8 @@ pub struct Surroundings<'a> {
     pub network: &'a Network,
     pub mount_dir: &'a Path,
     pub profile: &'a Name,
+    /// Of a clone: the name of its original, under which the mounts appear too.
+    pub original: Option<&'a Name>,
 }
 
 /// A file or directory, and the place at which the programs see it.
@@ -43,14 +45,18 @@ impl Surroundings<'_> {
         let resolver = self.prepare()?;
         let mut command = self.network.command("unshare");
         command.args(["--mount", "--propagation=slave", "/bin/sh", "-c", include_str!("surroundings.sh"), "twinrail"]);
-        command.arg(self.mount_dir).arg(self.profile.as_str()).args(resolver.unwrap_or_default()).arg(program);
+        command.arg(self.mount_dir).arg(self.profile.as_str()).args(resolver.unwrap_or_default());
+        command.arg(self.original.unwrap_or(self.profile).as_str()).arg(program);
         Ok(command)
     }
 
     /// What a unit needs besides the network and an empty `mount_dir`.
     pub fn binds(&self) -> Result<Vec<Bind>, String> {
         let own = self.mount_dir.join(self.profile.as_str());
-        Ok([[own.clone(), own.clone()], [own, self.mounts()]].into_iter().chain(self.prepare()?).collect())
+        let original =
+            self.original.filter(|name| *name != self.profile).map(|name| self.mount_dir.join(name.as_str()));
+        let places = [own.clone(), self.mounts()].into_iter().chain(original);
+        Ok(places.map(|place| [own.clone(), place]).chain(self.prepare()?).collect())
     }
 
     /// Returns the replacement for the resolver's configuration, if that needs one.

@@ -1,5 +1,6 @@
 # Runs in a new mount namespace, and gives a program what the drop-in gives a unit: see surroundings.rs.
-# Arguments: mount_dir, the profile's name, a replacement for the resolver's configuration and its place, the program.
+# Arguments: mount_dir, the profile's name, a replacement for the resolver's configuration and its place, the name
+# of the original, the program.
 set -e
 # The status of a program that cannot be run.
 trap 'exit 126' EXIT
@@ -14,10 +15,12 @@ mount -n --bind "$1/self/devices/virtual/net" /sys/devices/virtual/net
 umount -n "$1/self"
 
 mount -n --no-canonicalize --rbind . "$1/self"
-[ "$2" = self ] || ln -s self "$1/$2"
+for name in "$2" "$5"; do
+    [ -e "$1/$name" ] || ln -s self "$1/$name"
+done
 mount -n -o remount,ro "$1"
 [ -z "$3" ] || mount -n --bind "$3" "$4"
 cd /
-shift 4
+shift 5
 trap - EXIT
 exec "$@"

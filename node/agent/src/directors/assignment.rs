@@ -163,6 +163,8 @@ fn profile(
         vm,
         prepared,
         prepared_elsewhere: _,
+        awaited_mounts: _,
+        original: _,
     } = profile;
     let name = Name::new(name)?;
     let vm_user = vm_user.filter(|_| vm);

@@ -1,5 +1,5 @@
 //! Answers to the directors' inspections: whether disks are in use, what the server offers a profile, logs, the
-//! usage of applications, and the steps of a reboot.
+//! usage of applications, and the steps of a freeze or a reboot.
 //!
 //! The agent inspects disks itself, from the paths in the device daemon's report. That works with a daemon of any release,
 //! and with one that hangs.
@@ -58,7 +58,12 @@ impl Inspector {
 
     /// `has`: the adapters that are assigned to this server.
     pub async fn inspect(&self, inspection: Inspection, has: &[HeldAdapter]) -> InspectionResult {
-        let Inspection { number, disks, flush, force, before_stop, taps, log, reboot, offer_for, usage } = inspection;
+        let Inspection { number, disks, flush, force, before_stop, taps, log, reboot, offer_for, usage, freeze } =
+            inspection;
+        if let Some(step) = freeze {
+            let freeze = Some(self.applications.freeze(&step).await);
+            return InspectionResult { number, freeze, ..InspectionResult::default() };
+        }
         if usage {
             return InspectionResult { number, usages: self.applications.usages.read(), ..InspectionResult::default() };
         }

@@ -109,6 +109,8 @@ pub struct Lun {
     pub identity: String,
     #[serde(skip)]
     pub fingerprint: String,
+    #[serde(skip)]
+    pub bytes: u64,
 }
 
 impl Status {
@@ -170,6 +172,7 @@ impl Facts<'_> {
                     device: it.device.clone(),
                     identity: it.identity.clone(),
                     fingerprint: it.fingerprint.clone(),
+                    bytes: it.octets,
                 })
                 .collect(),
             mac: held.mac.iter().map(|it| format!("{it:02x}")).collect::<Vec<_>>().join(":"),

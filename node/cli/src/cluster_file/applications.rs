@@ -68,6 +68,6 @@ fn missing_vhbas(context: &Context<'_>) -> Vec<String> {
         context.updating().or(context.template.filter(|_| context.before.is_none() && !context.is_listed_only()));
     let own = [Some(context.wanted), context.before].into_iter().flatten().flat_map(|it| &it.vhba);
     let vhbas: Vec<&Name> = own.chain(inherited.map(|it| &it.vhba)).flat_map(|it| it.keys()).collect();
-    let missing = context.wanted.mount.iter().filter(|(_, it)| !vhbas.contains(&&it.vhba));
-    missing.map(|(name, it)| format!("mount.{name}.vhba: the profile has no vHBA '{}'", it.vhba)).collect()
+    let missing = context.wanted.mount.iter().filter(|(_, it)| !vhbas.contains(&&it.0.vhba));
+    missing.map(|(name, it)| format!("mount.{name}.vhba: the profile has no vHBA '{}'", it.0.vhba)).collect()
 }

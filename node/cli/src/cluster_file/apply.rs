@@ -18,7 +18,7 @@ use super::report::Report;
 use super::secrets::take_secrets;
 use super::step::{Step, api_name};
 use super::{ClusterFile, Failure, defaults, format, placement};
-use crate::commands::follow_all;
+use crate::commands::{await_volumes, follow_all};
 use crate::confirm::is_refused;
 use crate::failure::problems_of;
 use crate::session::{Session, host_name};
@@ -86,6 +86,7 @@ impl Apply {
             // Only a preview asks the arrays.
             plan = v1::Outcome { warnings: plan.warnings, ..done };
             session.warn(&plan);
+            await_volumes(session, Some(&plan)).await?;
         }
         Ok(Report::new(steps, plan, preview.kept))
     }

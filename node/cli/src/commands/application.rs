@@ -1,29 +1,30 @@
 //! The mounts, service and spare settings that profiles and templates share: their options and their display.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, ValueEnum};
 use comfy_table::Table;
-use twinrail_proto::domain::MountOption;
 use twinrail_proto::grpc::convert::{ApplicationFields, HasApplication};
 use twinrail_proto::grpc::v1;
 
+use super::mount;
 use super::settings::{self, SettingOptions};
 use crate::failure::Failure;
 use crate::output::table;
-use crate::spec::{Words, edit_map, label};
-use crate::text::{NOTHING, labels, or_none, or_nothing, word};
+use crate::spec::{edit_map, label};
+use crate::text::{NOTHING, labels, or_nothing, word};
 
 #[derive(Args, Clone, Debug)]
 pub struct ApplicationOptions {
-    /// Mount a file system, as NAME,vhba=VHBA,lun=LUN (repeatable).
+    /// Mount a file system, as NAME,size=SIZE or NAME,vhba=VHBA,lun=LUN (repeatable).
+    ///
+    /// With a size, the SAN's driver creates and maps the volume. The vHBA then defaults to hba0, and the format to ext4.
+    /// A larger size alone grows an existing mount online, and keeps its other keys.
     ///
     /// The server mounts it on /mnt/twinrail/PROFILE/NAME. It replaces an existing mount with that name. Optional keys:
     /// partition=NUMBER, read-only, options=OPTION+OPTION. The options are dirsync, discard, lazytime, noatime,
     /// nodiratime, noexec and sync. With format=ext4 or format=xfs, a blank LUN is formatted before its first use. With
     /// `raw`, the path is a link to the block device, for a service that opens the disk itself.
-    #[arg(long, value_parser = mount)]
+    #[arg(long, value_parser = mount::parse)]
     mount: Vec<(String, v1::Mount)>,
     /// Remove a mount (repeatable). The data on the disk is kept.
     #[arg(long, value_name = "NAME")]
@@ -65,7 +66,10 @@ impl ApplicationOptions {
     /// Sets the given fields and keeps the others.
     pub fn apply_to<M: HasApplication>(&self, message: M) -> Result<M, Failure> {
         let mut fields = message.application_fields();
-        edit_map("mount", &mut fields.mounts, &self.mount, &self.remove_mount)?;
+        let complete =
+            |(name, given): &(String, v1::Mount)| (name.clone(), mount::over(given, fields.mounts.get(name)));
+        let mounts: Vec<_> = self.mount.iter().map(complete).collect();
+        edit_map("mount", &mut fields.mounts, &mounts, &self.remove_mount)?;
         edit_map("spare-label", &mut fields.spare_labels, &self.spare_label, &self.remove_spare_label)?;
         if self.no_service || self.service.is_some() {
             fields.service = self.service.clone().unwrap_or_default();
@@ -90,29 +94,6 @@ impl ApplicationOptions {
     }
 }
 
-/// `data,vhba=hba0,lun=1,partition=2,read-only,options=noatime+discard`, for clap. An option may also stand alone, as
-/// in fstab.
-fn mount(text: &str) -> Result<(String, v1::Mount), String> {
-    const EXPECTED: &str =
-        "expected NAME,vhba=VHBA,lun=LUN[,partition=NUMBER][,read-only|raw][,options=OPTION+OPTION][,format=ext4|xfs]";
-    let mut parts = text.split(',').map(str::trim);
-    let name = parts.next().filter(|it| !it.is_empty() && !it.contains('=')).ok_or(EXPECTED)?;
-    let read_only = parts.clone().any(|part| part == "read-only");
-    let raw = parts.clone().any(|part| part == "raw");
-    let parts = parts.filter(|part| !["read-only", "raw"].contains(part));
-    let (pairs, mut options): (Vec<_>, Vec<_>) = parts.partition(|part| part.contains('='));
-    let words = Words::new(name, pairs.into_iter(), &["vhba", "lun", "partition", "options", "format"]);
-    let words = words.map_err(|problem| format!("{problem}; {EXPECTED}"))?;
-    let (vhba, lun) = words.get("vhba").zip(words.number("lun")?).ok_or(EXPECTED)?;
-    let partition = words.number("partition")?.unwrap_or_default();
-    options.extend(words.get("options").unwrap_or_default().split_terminator('+'));
-    let options: Result<BTreeSet<MountOption>, _> = options.into_iter().map(str::parse).collect();
-    let options = options.map_err(|problem| format!("{problem}; {EXPECTED}"))?;
-    let options = options.iter().map(ToString::to_string).collect();
-    let format = words.get("format").unwrap_or_default().to_owned();
-    Ok((name.to_owned(), v1::Mount { vhba: vhba.to_owned(), lun, partition, read_only, options, raw, format }))
-}
-
 /// The lines of `show`. A profile or template without an application has none.
 pub fn setting_facts(message: &impl HasApplication) -> Vec<(&'static str, String)> {
     let ApplicationFields { mounts, service, on_server_loss, spare_labels, vm, .. } = message.application_fields();
@@ -125,22 +106,6 @@ pub fn setting_facts(message: &impl HasApplication) -> Vec<(&'static str, String
     facts.extend(settings::setting_facts(&message.application_fields()));
     facts.extend(vm.then(|| ("used by", "a virtual machine".to_owned())));
     facts
-}
-
-/// `directory` contains the mounts on the server. It is empty if unknown.
-pub fn mount_part(mounts: &BTreeMap<String, v1::Mount>, directory: &str) -> Option<(&'static str, Table)> {
-    let rows = mounts.iter().map(|(name, v1::Mount { vhba, lun, partition, read_only, options, raw, format })| {
-        let mode = match (raw, read_only) {
-            (true, _) => "raw",
-            (false, true) => "read-only",
-            (false, false) => "read-write",
-        };
-        let mut mode = [&[mode.to_owned()], &options[..]].concat();
-        mode.extend((!format.is_empty()).then(|| format!("format={format}")));
-        let path = if directory.is_empty() { NOTHING.to_owned() } else { format!("{directory}/{name}") };
-        vec![name.clone(), vhba.clone(), lun.to_string(), or_none(*partition), mode.join(","), path]
-    });
-    (!mounts.is_empty()).then(|| ("mounts", table(&["NAME", "VHBA", "LUN", "PARTITION", "MODE", "PATH"], rows)))
 }
 
 /// The step that has failed, or else the first one that is not done.
@@ -220,21 +185,6 @@ pub mod tests {
     }
 
     #[test]
-    fn a_mount_needs_a_name_a_vhba_and_a_lun() {
-        let expected = v1::Mount { vhba: "hba0".into(), lun: 1, partition: 2, read_only: true, ..Default::default() };
-        assert_eq!(mount("data,read-only,vhba=hba0,lun=1,partition=2"), Ok(("data".into(), expected)));
-        for (text, part) in [
-            ("vhba=hba0,lun=1", "expected NAME"),
-            ("data,vhba=hba0", "lun=LUN"),
-            ("data,vhba=hba0,lun=x", "lun=x is not a number"),
-            ("data,vhba=hba0,lun=1,ro", "[,read-only|raw]"),
-            ("data,vhba=hba0,lun=1,options=noatime+suid", "\"suid\" is not an allowed mount option; use dirsync"),
-        ] {
-            assert!(mount(text).unwrap_err().contains(part), "{text}");
-        }
-    }
-
-    #[test]
     fn options_change_only_what_they_name() {
         let all =
             "--mount a,vhba=h,lun=1 --mount b,vhba=h,lun=2 --service web --on-server-loss spare --spare-label r=1";
@@ -246,15 +196,6 @@ pub mod tests {
         let none = "--remove-mount a --remove-mount b --no-service --on-server-loss stay --remove-spare-label r";
         assert_eq!(setting_facts(&after(none).unwrap()), []);
         assert!(matches!(after("--remove-mount c"), Err(Failure::Usage(text)) if text.contains("no such mount")));
-    }
-
-    #[test]
-    fn mount_options_are_listed_or_stand_alone() {
-        for text in ["options=noatime+discard", "noatime,discard", "options=noatime,discard,noatime"] {
-            let (_, mount) = mount(&format!("data,vhba=hba0,lun=1,{text}")).unwrap();
-            assert_eq!(mount.options, ["discard", "noatime"], "{text}");
-            assert!(!mount.read_only);
-        }
     }
 
     #[test]

@@ -7,14 +7,16 @@ use comfy_table::Table;
 use twinrail_proto::domain::ResourceKind;
 use twinrail_proto::grpc::v1;
 
-use super::application::{mount_part, profile_state, setting_facts, state_summary, step_part};
+use super::application::{profile_state, setting_facts, state_summary, step_part};
 use super::description::description_fact;
+use super::mount::mount_part;
 use super::profile_edit::{NewProfile, ProfileChange};
 use super::profile_history::History;
 use super::profile_logs::Logs;
 use super::profile_move::{is_unfinished, step_table, summary};
 use super::profile_service::ServiceControl;
 use super::settle::{Change, Goal, binding, get, mark_done, pending_text, settle};
+use super::snapshot::{Freeze, NewClone, thaw};
 use super::vhba::vhba_row;
 use super::vnic::vnic_row;
 use super::{libvirt, live_move, server, settings, stamp_facts, task};
@@ -66,6 +68,20 @@ pub enum ProfileCommand {
     /// Changing the mounts or the service of a deployed profile restarts its service. To change adapters, use
     /// `twinrail vnic` and `twinrail vhba`.
     Update(ProfileChange),
+    /// Create an undeployed copy of a profile from one of its snapshots.
+    ///
+    /// The clone has the original's service, IP addresses and mount paths, but new MAC addresses and WWNs, and its own
+    /// network namespace. It must be on a LAN or VLAN that has no profiles other than clones, unless you pass --force.
+    Clone(NewClone),
+    /// Freeze a profile's file systems, so that the array can take a snapshot by its own means.
+    ///
+    /// The command returns when all are frozen. The server thaws them when the time is up, even if its agent has ended.
+    Freeze(Freeze),
+    /// End a freeze. The command fails if the time was up before, because the snapshot may then be inconsistent.
+    Thaw {
+        /// Name of the profile.
+        name: String,
+    },
     /// Rename a profile.
     ///
     /// Its MAC addresses, WWNs and traffic are not affected.
@@ -78,6 +94,8 @@ pub enum ProfileCommand {
         precondition: Precondition,
     },
     /// Delete an undeployed profile and quarantine its MAC addresses and WWNs.
+    ///
+    /// Its volumes and snapshots keep their data; see `twinrail volume list`.
     Delete {
         /// Name of the profile.
         name: String,
@@ -198,6 +216,9 @@ impl ProfileCommand {
             Self::Exec { .. } => unreachable!("the binary runs the command itself"),
             Self::Create(new) => new.run(session).await?,
             Self::Update(change) => change.run(session).await?,
+            Self::Clone(new) => new.run(session).await?,
+            Self::Freeze(freeze) => freeze.run(session).await?,
+            Self::Thaw { name } => thaw(session, &name).await?,
             Self::Rename { name, new_name: new_id, precondition } => {
                 let (name, etag) = (full(ResourceKind::Profile, &name), precondition.etag());
                 change!(

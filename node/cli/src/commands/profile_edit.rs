@@ -11,6 +11,7 @@ use super::adapter::ATTEMPTS;
 use super::application::ApplicationOptions;
 use super::description::DescriptionOption;
 use super::settle::{Change, follow, get};
+use super::task::await_volumes;
 use super::verbs::present;
 use super::vhba::VhbaWords;
 use super::vnic::VnicWords;
@@ -81,6 +82,7 @@ impl NewProfile {
             ..Default::default()
         };
         let response = submit!(session, profiles.create_profile(request))?;
+        await_volumes(session, response.outcome.as_ref()).await?;
         session.print_changed(&response, response.profile.as_ref(), response.outcome.as_ref(), "created");
         Ok(())
     }
@@ -132,6 +134,7 @@ impl ProfileChange {
                 result => break result?,
             }
         };
+        await_volumes(session, response.outcome.as_ref()).await?;
         if follow(session, &name, Change::Settings, self.wait).await? {
             response.profile = get(session, &name, false).await.ok().or(response.profile);
         }

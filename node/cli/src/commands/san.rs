@@ -46,8 +46,11 @@ pub enum SanCommand {
         #[arg(long, value_name = "FILE", requires = "chap_user")]
         chap_secret_file: Option<PathBuf>,
     },
-    /// Test logins and takeovers on an iSCSI or Fibre Channel SAN. Overwrites a scratch LUN.
+    /// Test a SAN's driver, or its logins and takeovers.
     ///
+    /// Without --vhba, a director tests the driver with small volumes, which it creates and deletes.
+    ///
+    /// With --vhba, the test overwrites a scratch LUN of an iSCSI or Fibre Channel SAN.
     /// Deploy a profile whose vHBA has only the scratch LUN, and run this command on its server. It logs in from each
     /// director, finds out how the SAN treats a duplicate login, and moves the vHBA between the directors while it
     /// writes and verifies. Other vHBAs are not affected. The report contains no secrets. The exit status is 1 unless
@@ -95,6 +98,12 @@ pub struct SanSettings {
     /// gives names like naa.5001438000000001.
     #[arg(long, value_name = "NAME")]
     initiator_prefix: Option<String>,
+    /// Driver that creates and maps volumes and takes snapshots. Each director defines it in drivers.d/NAME.toml.
+    #[arg(long, value_name = "NAME", value_parser = clap::builder::NonEmptyStringValueParser::new())]
+    driver: Option<String>,
+    /// Remove the driver.
+    #[arg(long, conflicts_with = "driver")]
+    no_driver: bool,
     #[command(flatten)]
     chap: Box<ChapSettings>,
     /// iSCSI: require a CRC32C digest for headers. Otherwise the array chooses.
@@ -142,6 +151,9 @@ impl Content for SanSettings {
             });
         }
         san.initiator_prefix = self.initiator_prefix.unwrap_or(std::mem::take(&mut san.initiator_prefix));
+        if self.no_driver || self.driver.is_some() {
+            san.driver = self.driver.unwrap_or_default();
+        }
         self.description.write_into(&mut san.description);
         self.chap.write_into(san)?;
         if let Some(pools) = self.allowed_wwn_pools {
@@ -234,6 +246,7 @@ impl Readable for v1::San {
     fn facts(&self, now: SystemTime) -> Vec<(&'static str, String)> {
         let mut facts =
             vec![("name", short(&self.name)), ("fence", fence(self).to_owned()), ("initiators", initiators(self))];
+        facts.extend((!self.driver.is_empty()).then(|| ("driver", self.driver.clone())));
         if !is_fibre_channel(self) {
             facts.push(("CHAP user", or_nothing(self.chap.as_ref().map_or("", |it| &it.user))));
             facts.extend(self.target_chap.as_ref().map(|it| ("array's CHAP user", it.user.clone())));

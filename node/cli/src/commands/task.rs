@@ -2,7 +2,7 @@
 
 use std::time::{Duration, SystemTime};
 
-use clap::Subcommand;
+use clap::{Args, Subcommand};
 use tokio::time::{Instant, sleep};
 use tonic::Code;
 use twinrail_common::upgrade::STEP_TIMEOUT;
@@ -13,7 +13,8 @@ use crate::output::Readable;
 use crate::session::{Session, act, list_all};
 use crate::text::{age, in_collection, or_nothing, short, some_names, time, word};
 
-const POLL: Duration = Duration::from_millis(200);
+/// The bounds of the polling interval, which grows with the task's age.
+const POLL: (Duration, Duration) = (Duration::from_millis(20), Duration::from_millis(200));
 
 #[derive(Subcommand, Debug)]
 pub enum TaskCommand {
@@ -83,6 +84,41 @@ async fn wait(session: &Session, name: &str) -> Result<(), Failure> {
     Ok(())
 }
 
+#[derive(Args, Debug)]
+pub struct Waiting {
+    /// Return as soon as the request is committed.
+    #[arg(long)]
+    no_wait: bool,
+}
+
+impl Waiting {
+    /// Prints the response when its task has succeeded. `done` is a past participle, such as `created`.
+    pub async fn print<R: prost::Message + prost::Name>(
+        &self,
+        session: &Session,
+        response: &R,
+        outcome: Option<&v1::Outcome>,
+        done: &str,
+    ) -> Result<(), Failure> {
+        if self.no_wait {
+            mention(outcome);
+        } else {
+            await_volumes(session, outcome).await?;
+        }
+        session.print_done(response, outcome, if self.no_wait { "requested" } else { done });
+        Ok(())
+    }
+}
+
+/// Waits for the drivers to carry out a change, if it needs them. A copy may take long, so only --timeout ends the wait.
+pub(crate) async fn await_volumes(session: &Session, outcome: Option<&v1::Outcome>) -> Result<(), Failure> {
+    let Some(outcome) = outcome.filter(|outcome| !outcome.validate_only && !outcome.task.is_empty()) else {
+        return Ok(());
+    };
+    let session = &session.with_all_directors().await;
+    check_result(&follow(session, &outcome.task, session.options.timeout, STEP_TIMEOUT).await?)
+}
+
 /// Reports a task's progress until it ends or the timeout expires. The directors may be unavailable for `patience`,
 /// because drains and upgrades change the leader and restart them.
 pub async fn follow(
@@ -111,7 +147,7 @@ pub async fn follow(
             }
             Err(_) => session.endpoints().leave(),
         }
-        sleep(POLL).await;
+        sleep((start.elapsed() / 10).clamp(POLL.0, POLL.1)).await;
     }
 }
 
@@ -193,6 +229,7 @@ fn start_command(task: &v1::Task) -> Option<String> {
     let target = short(&task.target);
     Some(match task.kind() {
         TaskKind::Unspecified => return None,
+        TaskKind::Provisioning | TaskKind::Snapshot | TaskKind::Restore | TaskKind::Deletion => return None,
         TaskKind::Deployment => format!("profile deploy {subject} --server {target}"),
         TaskKind::Undeployment => format!("profile undeploy {subject}"),
         TaskKind::Move => format!("profile move {subject} --server {target}"),
@@ -217,6 +254,7 @@ fn cancel_command(task: &v1::Task) -> Option<String> {
         TaskKind::Upgrade => Some("cluster upgrade --cancel".to_owned()),
         TaskKind::Reboot => Some("cluster reboot --cancel".to_owned()),
         TaskKind::ClusterStop => Some("cluster start".to_owned()),
+        TaskKind::Provisioning | TaskKind::Snapshot | TaskKind::Restore | TaskKind::Deletion => None,
         TaskKind::ClusterStart | TaskKind::Start | TaskKind::Restart | TaskKind::Stop => None,
         TaskKind::Unspecified | TaskKind::Deployment | TaskKind::Evacuation | TaskKind::Refill => None,
     }

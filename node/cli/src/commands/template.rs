@@ -7,8 +7,9 @@ use comfy_table::Table;
 use twinrail_proto::grpc::update::changes;
 use twinrail_proto::grpc::v1;
 
-use super::application::{ApplicationOptions, mount_part, setting_facts};
+use super::application::{ApplicationOptions, setting_facts};
 use super::description::{DescriptionOption, description_fact};
+use super::mount::mount_part;
 use super::restrictions::restriction_facts;
 use super::settle::follow_all;
 use super::stamp_facts;

@@ -11,10 +11,11 @@ use twinrail_proto::domain::ResourceKind;
 use twinrail_proto::grpc::update::changes;
 use twinrail_proto::grpc::v1;
 
+use super::task::await_volumes;
 use crate::Precondition;
 use crate::failure::Failure;
 use crate::output::Readable;
-use crate::session::{Session, act, change, list_all};
+use crate::session::{Session, act, change, list_all, send};
 use crate::text::full;
 
 #[derive(Subcommand, Debug)]
@@ -201,7 +202,9 @@ macro_rules! resources {
 
             async fn update(self, session: &Session, mask: FieldMask) -> Result<(), Failure> {
                 let update_mask = Some(mask);
-                change!(session, $many.$update($UpdateRequest { $one: Some(self), update_mask $(, $force: session.force())? }), $one, "updated");
+                let response = send!(session, $many.$update($UpdateRequest { $one: Some(self), update_mask $(, $force: session.force())? }));
+                await_volumes(session, response.outcome.as_ref()).await?;
+                session.print_changed(&response, response.$one.as_ref(), response.outcome.as_ref(), "updated");
                 Ok(())
             }
 

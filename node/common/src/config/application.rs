@@ -27,6 +27,9 @@ pub struct ApplicationConfig {
     pub user: Option<String>,
     #[serde(default, skip_serializing)]
     pub check: Option<CheckConfig>,
+    /// A program that takes the argument `freeze` before the file systems are frozen, and `thaw` afterwards.
+    #[serde(default, skip_serializing)]
+    pub freeze_hook: Option<PathBuf>,
     /// Configuration files or directories that must be the same on a spare.
     #[serde(default, skip_serializing)]
     pub files: Vec<PathBuf>,
@@ -71,6 +74,9 @@ impl ApplicationConfig {
             }
             (_, Some(script)) if !script.is_absolute() => {
                 Some(format!("the script {script:?} is not an absolute path"))
+            }
+            _ if self.freeze_hook.as_ref().is_some_and(|hook| !hook.is_absolute()) => {
+                Some("`freeze_hook` is not an absolute path".to_owned())
             }
             _ => {
                 self.out_of_range().or_else(|| self.invalid_file()).or_else(|| self.check.as_ref()?.target(None).err())

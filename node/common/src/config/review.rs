@@ -4,12 +4,13 @@ use serde::de::DeserializeOwned;
 use toml::{Table, Value};
 
 use super::drop_ins::DropIn;
-use super::{Check, DirectorConfig, Problem, ServerConfig, hide_urls};
+use super::{Check, DirectorConfig, DriverConfig, Problem, ServerConfig, hide_urls};
 
 const DIRECTOR_SAMPLE: &str = include_str!("../../../samples/director.toml");
 const SERVER_SAMPLE: &str =
     concat!(include_str!("../../../samples/server.toml"), "\n[[applications]]\nname = 'sample'");
 const DROP_IN_SAMPLE: &str = "[[applications]]\nname = 'sample'";
+const DRIVER_SAMPLE: &str = "command = ['sample']";
 /// The checks of these keys compare them with each other.
 const RELATED: [&str; 3] = ["name", "rails", "directors"];
 
@@ -21,6 +22,9 @@ pub fn review(text: &str) -> (&'static str, Vec<Problem>) {
     let Ok(table) = text.parse::<Table>() else { return ("unknown", syntax_errors(text)) };
     if table.keys().eq(["applications"]) {
         return ("application", mistakes::<DropIn>(&table, DROP_IN_SAMPLE));
+    }
+    if table.contains_key("command") {
+        return ("driver", mistakes::<DriverConfig>(&table, DRIVER_SAMPLE));
     }
     let (director, server) =
         (mistakes::<DirectorConfig>(&table, DIRECTOR_SAMPLE), mistakes::<ServerConfig>(&table, SERVER_SAMPLE));

@@ -43,6 +43,7 @@ fn set_mount(state: &mut State, profile: &str, has_mount: bool) {
         options: BTreeSet::new(),
         raw: false,
         format: None,
+        size: None,
     };
     let mounts = has_mount.then(|| (name("data"), mount)).into_iter().collect();
     let application = Application { mounts, ..Application::default() };

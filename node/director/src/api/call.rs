@@ -7,10 +7,10 @@ use std::time::Duration;
 use tokio::time::Instant;
 use tonic::metadata::MetadataMap;
 use tonic::{Request, Response, Status};
-use twinrail_proto::domain::{Name, Role};
+use twinrail_proto::domain::{Name, Resource, Role};
 use twinrail_proto::grpc::convert::clip;
 use twinrail_proto::grpc::v1;
-use twinrail_raft_store::state::{Applied, Change, Effect, Operation, Premise, RequestId, ServiceAction, State};
+use twinrail_raft_store::state::{Applied, Change, Effect, Event, Operation, Premise, RequestId, ServiceAction, State};
 use twinrail_status::tasks::{task_at, task_name};
 
 use super::gate::Admitted;
@@ -135,6 +135,7 @@ impl Api {
             Intent::Apply(operation) if !validate_only => operation.goal(),
             _ => None,
         };
+        let names_volumes = matches!(&intent, Intent::Apply(operation) if operation.names_volumes());
         let request = LeaderRequest { intent, request_id, actor, validate_only, asked, permit, premise };
         let room = (!is_part).then(|| RoomCheck::of(self.cluster.core(), &request)).flatten();
         let mut checked = call_checked(&self.cluster, request, force, deadline).await.map_err(|error| match error {
@@ -145,13 +146,16 @@ impl Api {
             .warnings
             .extend(room.into_iter().flat_map(|room| room.run(self.cluster.core(), &checked.applied.events)));
         self.last_change.fetch_max(checked.applied.revision.0, Relaxed);
-        if let Some(goal) = goal {
-            let revision = checked.applied.revision;
-            let within = deadline.saturating_duration_since(Instant::now()).min(TASK_LOOKUP);
-            if tokio::time::timeout(within, self.cluster.core().consensus.applied(revision)).await.is_ok() {
-                let task = task_at(&self.cluster.local_state(), revision, goal.subject());
-                checked.task = task.filter(|task| *task == revision || !goal.is_for_service());
-            }
+        let may_provision = !validate_only && (names_volumes || checked.applied.events.iter().any(has_new_volumes));
+        let revision = checked.applied.revision;
+        let within = deadline.saturating_duration_since(Instant::now()).min(TASK_LOOKUP);
+        if (goal.is_some() || may_provision)
+            && tokio::time::timeout(within, self.cluster.core().consensus.applied(revision)).await.is_ok()
+        {
+            let state = self.cluster.local_state();
+            let continued = goal.filter(|goal| !goal.is_for_service());
+            let continued = continued.and_then(|goal| task_at(&state, revision, goal.subject()));
+            checked.task = state.tasks().contains_key(&revision).then_some(revision).or(continued);
         }
         Ok(checked)
     }
@@ -237,6 +241,11 @@ impl ChangeHead {
             task: task.map(task_name).unwrap_or_default(),
         }
     }
+}
+
+/// Whether the event is about a profile that waits for a driver.
+fn has_new_volumes(event: &Event) -> bool {
+    matches!(&event.resource, Some(Resource::Profile(profile)) if profile.storage.volumes.values().any(|it| it.place.is_none()))
 }
 
 fn starts_application(operation: &Operation) -> bool {

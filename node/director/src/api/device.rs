@@ -2,7 +2,9 @@
 //! from the homes of vHBAs.
 
 use twinrail_common::status::reason::{reason_if, reason_of};
-use twinrail_proto::domain::{AdapterId, AdapterKind, Name, Profile, Rail, ResourceKey, ResourceKind, SanKind, Vnic};
+use twinrail_proto::domain::{
+    AdapterId, AdapterKind, Name, Profile, Rail, ResourceKey, ResourceKind, SanKind, Vnic, initiator_name,
+};
 use twinrail_proto::grpc::convert::{
     Path, Problems, Stamp, adapter_name, parse_reference, resource_name, write_profile, write_restrictions,
 };
@@ -12,7 +14,6 @@ use twinrail_raft_store::state::State;
 use twinrail_status::luns::write_refusal;
 use twinrail_status::observed::Cause;
 use twinrail_status::verdict;
-use twinrail_storage::san::iscsi::initiator_name;
 
 use super::Api;
 use super::bandwidth::guarantee_problem;

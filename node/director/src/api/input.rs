@@ -180,6 +180,7 @@ mod tests {
                 prepared: None,
             }),
             description: Default::default(),
+            storage: Default::default(),
         }
     }
 

@@ -18,6 +18,8 @@
 //!               evacuation     moves of all profiles of a server, and back
 //!               update         updates of a part of what is there
 //!               targets        what the portals of arrays show
+//!               volumes        the managed volumes, as the cluster and the arrays have them
+//!               driver_test    the test of a SAN's driver
 //!               input          adapters and profiles as clients give them ──▶ specs
 //!               batch          many changes in one commit
 //!               overview       the cluster as a whole
@@ -40,6 +42,7 @@ mod ca_rotation;
 mod call;
 mod defaults;
 mod device;
+mod driver_test;
 mod evacuation;
 mod event;
 mod gate;
@@ -61,6 +64,7 @@ mod spares;
 mod status;
 mod targets;
 mod update;
+mod volumes;
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
@@ -112,6 +116,7 @@ pub fn router(cluster: Cluster, metrics: MethodRouter) -> (Routes, HealthReporte
         .add_service(v1::profile_service_server::ProfileServiceServer::new(api.clone()))
         .add_service(v1::vnic_service_server::VnicServiceServer::new(api.clone()))
         .add_service(v1::vhba_service_server::VhbaServiceServer::new(api.clone()))
+        .add_service(v1::volume_service_server::VolumeServiceServer::new(api.clone()))
         .add_service(v1::failover_service_server::FailoverServiceServer::new(api.clone()))
         .add_service(v1::traffic_service_server::TrafficServiceServer::new(api.clone()))
         .add_service(v1::problem_service_server::ProblemServiceServer::new(api.clone()))

@@ -86,6 +86,10 @@ const TABLE: &[(&str, &str, Need)] = &[
     ("twinrail.v1.VhbaService", "ListVhbas GetVhba", READ),
     ("twinrail.v1.VhbaService", "CreateVhba UpdateVhba RenameVhba DeleteVhba MoveVhbaHome RescanVhba", VHBAS),
     ("twinrail.v1.VhbaService", "TestDuplicateLogin", VHBAS),
+    ("twinrail.v1.VolumeService", "ListVolumes ListSnapshots", READ),
+    ("twinrail.v1.VolumeService", "CreateSnapshot DeleteSnapshot FreezeProfile ThawProfile", VHBAS),
+    ("twinrail.v1.VolumeService", "RestoreSnapshot CloneProfile AttachVolume", SERVERS),
+    ("twinrail.v1.VolumeService", "DeleteVolume TestDriver", STORAGE),
     ("twinrail.v1.VnicService", "ListVnics GetVnic", READ),
     ("twinrail.v1.VnicService", "CreateVnic UpdateVnic RenameVnic DeleteVnic MoveVnicHome", VNICS),
 ];

@@ -67,6 +67,7 @@ use crate::monitoring::monitor::cluster_stop::follow_cluster_stop;
 use crate::monitoring::monitor::handovers::follow_shutdowns;
 use crate::monitoring::monitor::problems::watch_problems;
 use crate::monitoring::monitor::service::MonitorEndpoint;
+use crate::monitoring::monitor::storage::follow_storage;
 use crate::monitoring::monitor::tasks::follow_tasks;
 use crate::raft::consensus::Consensus;
 use crate::raft::leadership::{hand_over, next_leader};
@@ -259,6 +260,7 @@ impl Director {
         self.spawn_bulk("problems", watch_problems(core.clone()));
         self.spawn_bulk("dependencies", follow_dependencies(core.reports.clone(), core.state.clone()));
         self.spawn_bulk("tasks", follow_tasks(core.clone()));
+        self.spawn_bulk("storage", follow_storage(core.clone()));
         self.spawn("upgrade", follow_roll(core.clone()));
         self.spawn_bulk("cluster stop", follow_cluster_stop(core.clone()));
         self.spawn_bulk("shutdowns", follow_shutdowns(core.clone()));

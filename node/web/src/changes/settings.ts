@@ -215,6 +215,7 @@ export const san: Field[] = [
   ),
   ...[
     ...chap("chap.", "CHAP"),
+    text("driver", "Driver", { hint: "Creates volumes and snapshots. Each director defines it in drivers.d." }),
     text("initiator_prefix", "Initiator prefix", { hint: "For arrays that reject naa. names" }),
     ...chap("target_chap.", "Mutual CHAP"),
     choice(

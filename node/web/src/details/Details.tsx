@@ -200,7 +200,13 @@ function NetworkDetails({ network }: { network: Lan | San }): JSX.Element {
   return (
     <>
       {"fence" in network && (
-        <Facts of={{ "CHAP user": network.chap?.user ?? "none", Disks: Object.keys(network.disks).join(", ") }} />
+        <Facts
+          of={{
+            Driver: network.driver,
+            "CHAP user": network.chap?.user ?? "none",
+            Disks: Object.keys(network.disks).join(", "),
+          }}
+        />
       )}
       <Facts of={limitFacts(network)} />
       <History resource={network.name} />

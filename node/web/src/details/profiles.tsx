@@ -21,6 +21,7 @@ import { Badge, Callout, Facts, Home, Message, Problems, Ref, Refs, Section } fr
 import { Gauge } from "../ui/Rate";
 import { useLoad } from "../ui/useLoad";
 import { Enforcement, restrictionFacts } from "./restrictions";
+import { Snapshots } from "./Snapshots";
 
 type FactList = Record<string, ComponentChildren>;
 
@@ -105,6 +106,7 @@ export function ProfileDetails({ profile }: { profile: Profile }): JSX.Element {
           <Action kind={KINDS.vhbas} label="Add vHBA" change={() => addVhba(profile)} />
         </div>
       </Section>
+      {Object.keys(profile.mounts).length > 0 && <Snapshots profile={profile} />}
       <History resource={name} />
     </>
   );

@@ -5,13 +5,14 @@ import { ApplicationState, CheckState, type Mount, OnFailure, type ServiceCheck 
 import { BindingState, type Profile, ProfileState } from "@v1/profile";
 import { Reason } from "@v1/reason";
 import type { Template } from "@v1/template";
-import { count, duration, short, time, words } from "./format";
+import { count, duration, short, size, time, words } from "./format";
 import type { Condition, Tone } from "./health";
 
 export const DEFAULT_RESTARTS = 3;
 
-export function mountText(name: string, { vhba, lun, readOnly, options, raw, format }: Mount): string {
-  const details = [vhba, `LUN ${lun}`, raw && "raw", readOnly && "read-only", ...options, format && `format ${format}`];
+export function mountText(name: string, { vhba, lun, sizeBytes, readOnly, options, raw, format }: Mount): string {
+  const disk = sizeBytes > 0 ? size(sizeBytes) : `LUN ${lun}`;
+  const details = [vhba, disk, raw && "raw", readOnly && "read-only", ...options, format && `format ${format}`];
   return `${name} (${details.filter(Boolean).join(", ")})`;
 }
 

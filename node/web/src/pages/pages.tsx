@@ -23,6 +23,7 @@ import { TasksPage } from "../status/tasks";
 import * as columns from "./columns";
 import { Audit, Failovers } from "./history";
 import { List, type Listing } from "./List";
+import { VolumesPage } from "./volumes";
 import { WaitingMachines } from "./waiting";
 
 export interface Page {
@@ -67,6 +68,7 @@ export const GROUPS: Record<string, Page[]> = {
       items: () => adapters.value,
       columns: columns.ADAPTER_COLUMNS,
     }),
+    { path: "volumes", title: "Volumes", View: VolumesPage },
     list("templates", {
       title: "Templates",
       about: "The adapters and settings from which profiles are created.",

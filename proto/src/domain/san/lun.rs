@@ -10,7 +10,9 @@ use super::SanError;
 pub const MAX_LUNS: usize = 256;
 
 /// The number of a logical unit, as single-level flat space addressing has it (SAM-5, 4.7.7.5): 0 to 16383.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, derive_more::Display)]
+#[derive(
+    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, derive_more::Display,
+)]
 #[serde(try_from = "u16", into = "u16")]
 pub struct LunNumber(u16);
 

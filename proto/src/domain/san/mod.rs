@@ -31,6 +31,8 @@ pub struct San {
     pub kind: SanKind,
     /// If not empty, the WWNs of each vHBA must be in one of these pools.
     pub allowed_wwn_pools: BTreeSet<Name>,
+    /// The name of a program that the directors define, and that manages the array's volumes.
+    pub driver: Option<Name>,
     pub description: Description,
 }
 
@@ -139,7 +141,26 @@ pub enum SanError {
     BootHidden(LunNumber),
 }
 
+/// The iSCSI name of a vHBA: `naa.` and the sixteen hex digits of its WWPN (RFC 3980), or a prefix, a colon and these
+/// (RFC 7143, 4.2.7.5).
+pub fn initiator_name(prefix: Option<&str>, wwpn: Wwn) -> String {
+    match prefix {
+        None => format!("naa.{:016x}", wwpn.to_u64()),
+        Some(prefix) => format!("{prefix}:{:016x}", wwpn.to_u64()),
+    }
+}
+
 impl San {
+    /// The name by which the array knows a vHBA.
+    pub fn initiator(&self, wwpn: Wwn) -> String {
+        match &self.kind {
+            SanKind::Iscsi { login, .. } | SanKind::Unreached { login, .. } => {
+                initiator_name(login.initiator_prefix.as_deref(), wwpn)
+            }
+            SanKind::Fc { .. } | SanKind::Files { .. } => wwpn.to_string(),
+        }
+    }
+
     /// The directors that have a port.
     pub fn directors(&self) -> impl Iterator<Item = &Name> {
         let (iscsi, fc, one) = match &self.kind {

@@ -44,6 +44,8 @@ pub struct SanSpec {
     pub masks: SanMasks,
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub allowed_wwn_pools: BTreeSet<Name>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub driver: Option<Name>,
     #[serde(default, skip_serializing_if = "Description::is_empty")]
     pub description: Description,
 }
@@ -73,6 +75,7 @@ impl TryFrom<SanSpec> for San {
             disks,
             masks,
             allowed_wwn_pools,
+            driver,
             description,
         } = spec;
         let (login, files) =
@@ -92,11 +95,15 @@ impl TryFrom<SanSpec> for San {
                          iSCSI";
                     return Err(wrong("chap", why));
                 }
+                SanPort::File { .. } if driver.is_some() => {
+                    return Err(wrong("driver", "a file SAN cannot have a driver; define its disks with --disk"));
+                }
                 SanPort::File { folder } => {
                     return Ok(Self {
                         name,
                         description,
                         allowed_wwn_pools,
+                        driver,
                         fence,
                         kind: SanKind::Files { director, folder, files },
                     });
@@ -117,7 +124,7 @@ impl TryFrom<SanSpec> for San {
         } else {
             return Err(wrong("disks", "only a file SAN can have disks and masks; configure iSCSI LUNs on the array"));
         };
-        Ok(Self { name, description, allowed_wwn_pools, fence, kind })
+        Ok(Self { name, description, allowed_wwn_pools, driver, fence, kind })
     }
 }
 
@@ -138,7 +145,7 @@ fn fc_kind(ports: BTreeMap<Name, FcPort>, fence: SanFence) -> Result<SanKind, Sa
 }
 
 impl From<San> for SanSpec {
-    fn from(San { name, fence, kind, allowed_wwn_pools, description }: San) -> Self {
+    fn from(San { name, fence, kind, allowed_wwn_pools, driver, description }: San) -> Self {
         let (uplinks, login, files) = match kind {
             SanKind::Iscsi { ports, login } => {
                 (ports.into_iter().map(|(at, port)| (at, SanPort::Iscsi(port))).collect(), login, SanFiles::default())
@@ -166,6 +173,7 @@ impl From<San> for SanSpec {
             disks,
             masks,
             allowed_wwn_pools,
+            driver,
             description,
         }
     }
@@ -190,6 +198,7 @@ impl SanSpec {
             disks,
             masks,
             allowed_wwn_pools,
+            driver: None,
             description,
         }
     }

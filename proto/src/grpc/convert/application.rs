@@ -1,8 +1,9 @@
 use std::collections::BTreeMap;
 
 use crate::domain::{
-    Application, LunNumber, Memory, Mount, MountOption, MoveProblem, MoveState, Name, OnFailure, OnServerLoss,
-    PhaseTime, Priority, ProfileMove, ProfileNames, QuorumGrace, ResourceKind, RestartLimit, Settings, StatedSettings,
+    Application, DEFAULT_VHBA, LunNumber, Memory, Mount, MountOption, MoveProblem, MoveState, Name, OnFailure,
+    OnServerLoss, PhaseTime, Priority, ProfileMove, ProfileNames, QuorumGrace, ResourceKind, RestartLimit, Settings,
+    StatedSettings,
 };
 use crate::grpc::v1;
 use crate::settings_table;
@@ -99,7 +100,7 @@ pub fn read_application(message: &impl HasApplication, at: &Path<'_>, problems: 
     })
 }
 
-fn write_mount(Mount { vhba, lun, partition, read_only, options, raw, format }: &Mount) -> v1::Mount {
+fn write_mount(Mount { vhba, lun, partition, read_only, options, raw, format, size }: &Mount) -> v1::Mount {
     let options = options.iter().map(ToString::to_string).collect();
     let partition = partition.map_or(0, u32::from);
     let format = format.map(|kind| kind.to_string()).unwrap_or_default();
@@ -111,11 +112,18 @@ fn write_mount(Mount { vhba, lun, partition, read_only, options, raw, format }: 
         options,
         raw: *raw,
         format,
+        size_bytes: size.unwrap_or_default(),
     }
 }
 
 fn read_mount(message: v1::Mount, at: &Path<'_>, problems: &mut Problems) -> Option<Mount> {
-    let v1::Mount { vhba, lun, partition, read_only, options, raw, format } = message;
+    let v1::Mount { vhba, lun, partition, read_only, options, raw, format, size_bytes } = message;
+    let size = Some(size_bytes).filter(|bytes| *bytes > 0);
+    if size.is_some() && (lun != 0 || partition != 0 || read_only) {
+        problems.add(&at.field("size_bytes"), "a mount with a size has no LUN or partition, and is not read-only");
+        return None;
+    }
+    let vhba = if vhba.is_empty() && size.is_some() { DEFAULT_VHBA.to_owned() } else { vhba };
     if !format.is_empty() && (raw || read_only || partition != 0) {
         problems.add(&at.field("format"), "a partition, a raw disk or a read-only mount cannot be formatted");
         return None;
@@ -132,7 +140,7 @@ fn read_mount(message: v1::Mount, at: &Path<'_>, problems: &mut Problems) -> Opt
     let number = u8::try_from(partition).ok().filter(|it| *it <= MAX_PARTITION);
     let out_of_range = || format!("{partition} is out of range; use 1 to {MAX_PARTITION}, or 0 for the whole LUN");
     let number = problems.check(&at.field("partition"), number.ok_or_else(out_of_range));
-    Some(Mount {
+    let mount = Mount {
         vhba: vhba?,
         lun: lun?,
         partition: Some(number?).filter(|it| *it > 0),
@@ -140,7 +148,9 @@ fn read_mount(message: v1::Mount, at: &Path<'_>, problems: &mut Problems) -> Opt
         options: options?,
         raw,
         format: format?,
-    })
+        size,
+    };
+    Some(mount.with_default_format())
 }
 
 pub fn write_profile_move(profile: &Name, record: &ProfileMove) -> v1::ProfileMove {

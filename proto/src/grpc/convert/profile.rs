@@ -19,6 +19,7 @@ pub fn write_profile(profile: &Profile, stamp: Stamp) -> v1::Profile {
         volumes: _,
         lun_records: _,
         local_name,
+        storage: _,
         description,
     } = profile;
     let modified = stamp.modified;

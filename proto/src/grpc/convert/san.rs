@@ -10,6 +10,7 @@ use crate::grpc::v1;
 
 use super::network::read_uplinks;
 use super::restrictions::{read_pools, write_pools};
+use super::settings::ApiValue;
 use super::{Path, Problems, Stamp, etag, parse_name, read_description, read_map, resource_name, timestamp};
 
 /// The default block length of a disk.
@@ -29,6 +30,7 @@ pub fn write_san(san: &San, stamp: Stamp) -> v1::San {
         disks,
         masks,
         allowed_wwn_pools,
+        driver,
         description,
     } = &san.clone().into();
     let uplinks = uplinks.iter().map(|(director, port)| v1::SanUplink {
@@ -62,6 +64,7 @@ pub fn write_san(san: &San, stamp: Stamp) -> v1::San {
         disks: disks.collect(),
         masks: masks.collect(),
         allowed_wwn_pools: write_pools(allowed_wwn_pools),
+        driver: driver.write(),
         etag: etag(stamp.modified),
         create_time: Some(timestamp(stamp.created_at)),
         update_time: Some(timestamp(stamp.modified_at)),
@@ -83,6 +86,7 @@ pub fn read_san(message: v1::San, name: Name, at: &Path<'_>, problems: &mut Prob
         masks,
         initiator_prefix,
         allowed_wwn_pools,
+        driver,
         etag: _,
         create_time: _,
         update_time: _,
@@ -96,6 +100,7 @@ pub fn read_san(message: v1::San, name: Name, at: &Path<'_>, problems: &mut Prob
     let disks = read_map(disks, &at.field("disks"), problems, |it, _, _| Some(read_disk(it)));
     let masks = read_masks(masks, &at.field("masks"), problems);
     let allowed_wwn_pools = read_pools(&allowed_wwn_pools, &at.field("allowed_wwn_pools"), problems);
+    let driver = ApiValue::read(&driver, &at.field("driver"), problems);
     let (chap, target_chap) = (chap.map(read_chap), target_chap.map(read_chap));
     let vhba_chap = read_vhba_chap(vhba_chap, &at.field("vhba_chap"), problems)?;
     let digests = SanDigests { header: header_digest, data: data_digest };
@@ -113,6 +118,7 @@ pub fn read_san(message: v1::San, name: Name, at: &Path<'_>, problems: &mut Prob
         disks: disks?,
         masks: masks?,
         allowed_wwn_pools: allowed_wwn_pools?,
+        driver: driver?,
         description: description?,
     })
 }

@@ -13,12 +13,13 @@ mod adapters;
 mod finish;
 mod servers;
 mod subnets;
+mod volumes;
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use twinrail_proto::domain::{
-    AdapterId, DirectorId, KeyId, MacAddress, Name, QuorumGrace, ResourceKey, ResourceKind, Revision, Timing,
-    UnixMillis, Wwn,
+    AdapterId, DirectorId, KeyId, MacAddress, Name, QuorumGrace, ResourceKey, ResourceKind, Revision, StorageGoal,
+    TaskResult, Timing, UnixMillis, Wwn,
 };
 
 use super::bandwidth::{Admitted, LinkSpeeds};
@@ -27,6 +28,7 @@ use super::index::Index;
 use super::limits::MAX_NAMED_USERS;
 use super::record::Record;
 use super::rejection::Rejection;
+use super::storage_record::StorageRecord;
 use super::stored_resource::{Overlay, Overlays, Resources, StoredResource};
 use super::{Command, State};
 
@@ -77,6 +79,11 @@ pub(super) struct Extras {
     pub link_speeds: Option<LinkSpeeds>,
     /// None: the guarantees are unchanged.
     pub admitted: Option<Admitted>,
+    /// None: the volumes are unchanged.
+    pub storage: Option<StorageRecord>,
+    /// The task that the command begins, and the one that it ends.
+    pub storage_goal: Option<StorageGoal>,
+    pub ended_task: Option<(Revision, TaskResult)>,
 }
 
 impl<'a> Draft<'a> {

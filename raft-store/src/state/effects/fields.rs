@@ -6,9 +6,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use twinrail_proto::domain::{
     AccessList, AdminState, Application, Binding, BindingPhase, Description, Director, DirectorRole, Epoch,
-    FailoverReceipt, Home, Labels, Lan, LanLimits, LunChoice, LunNumber, MacSource, Name, OnServerLoss, Pool,
-    PoolRanges, Profile, QosPolicy, RailAddresses, Restrictions, San, SanDisk, SanFence, SanSpec, Server, Template,
-    TemplateMode, User, Vhba, VhbaTemplate, Vnic, VnicTemplate, WwnSource,
+    FailoverReceipt, Home, JobKind, Labels, Lan, LanLimits, LunChoice, LunNumber, MacSource, Name, OnServerLoss, Pool,
+    PoolRanges, Profile, QosPolicy, RailAddresses, Restrictions, San, SanDisk, SanFence, SanSpec, Server, Storage,
+    Template, TemplateMode, User, Vhba, VhbaTemplate, Vnic, VnicTemplate, WwnSource,
 };
 
 use super::{Described, Effect, Field, compare_each, field, list, optional};
@@ -182,11 +182,13 @@ impl Described for San {
             disks,
             masks,
             allowed_wwn_pools,
+            driver,
             description,
         } = &self.clone().into();
         let mut fields = uplinks(ports);
         fields.extend(note(description));
         fields.extend(list("allowed_wwn_pools", allowed_wwn_pools));
+        fields.extend(optional("driver", driver));
         if *fence == SanFence::Login {
             fields.push(field("fence", "login"));
         }
@@ -300,6 +302,14 @@ impl Described for Profile {
             let shared = if record.is_shared { ", shared" } else { "" };
             fields.push((format!("volume[{} LUN {}]", vhba.name, record.lun).into(), format!("{volume}{shared}")));
         }
+        let Storage { volumes, snapshots, job, original } = &self.storage;
+        fields.extend(volumes.iter().map(|(mount, it)| field(format!("volumes[{mount}]"), &it.volume)));
+        fields.extend(snapshots.keys().map(|name| field(format!("snapshots[{name}]"), "complete")));
+        fields.extend(job.as_ref().map(|job| match job.kind {
+            JobKind::Snapshot { .. } => field(format!("snapshots[{}]", job.snapshot), "pending"),
+            JobKind::Restore { .. } => field("restoring", &job.snapshot),
+        }));
+        fields.extend(optional("clone_of", original));
         fields.extend(optional("start_requested_at_revision", &self.service_state.started_at));
         fields.extend(note(&self.description));
         fields

@@ -13,6 +13,7 @@ mod machines;
 mod pools;
 mod references;
 mod revisions;
+mod storage;
 mod templates;
 
 use super::State;
@@ -28,7 +29,7 @@ pub struct Violation {
 
 type Check = fn(&State) -> Vec<String>;
 
-const ALL: [(&str, Check); 14] = [
+const ALL: [(&str, Check); 15] = [
     ("adapters", adapters::check),
     ("addresses", addresses::check),
     ("bindings", bindings::check),
@@ -42,6 +43,7 @@ const ALL: [(&str, Check); 14] = [
     ("pools", pools::check),
     ("references", references::check),
     ("revisions", revisions::check),
+    ("storage", storage::check),
     ("templates", templates::check),
 ];
 

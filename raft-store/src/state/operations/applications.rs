@@ -3,14 +3,14 @@
 use std::collections::BTreeMap;
 
 use twinrail_proto::domain::{
-    Application, Description, Labels, LunChoice, Name, Profile, Revision, Template, TemplateMode,
+    Application, Description, FileSystemType, Labels, LunChoice, Name, Profile, Revision, Template, TemplateMode,
 };
 
 use super::checks::invalid;
 use crate::state::Rejection;
 use crate::state::draft::Draft;
 use crate::state::effects::Described;
-use crate::state::limits::{MAX_LABEL_TEXT, MAX_LABELS, MAX_MOUNTS};
+use crate::state::limits::{MAX_LABEL_TEXT, MAX_LABELS, MAX_MOUNTS, MIN_XFS_BYTES, MOUNT_BYTES};
 use crate::state::stored_resource::StoredResource;
 
 pub(super) fn update(
@@ -63,8 +63,18 @@ fn check<'a>(
     let mut mounted = BTreeMap::new();
     for (name, mount) in &application.mounts {
         let (vhba, lun) = (&mount.vhba, mount.lun);
-        let problem = match (luns_of(vhba), mounted.insert((vhba, lun, mount.partition), name)) {
+        let other = mount.size.is_none().then(|| mounted.insert((vhba, lun, mount.partition), name)).flatten();
+        let problem = match (luns_of(vhba), other) {
             (None, _) => format!("it needs a vHBA named '{vhba}'; change or remove the mount"),
+            _ if mount.size.is_some_and(|bytes| !MOUNT_BYTES.contains(&bytes)) => {
+                "the size must be 16MiB to 1024TiB".to_owned()
+            }
+            _ if mount.format == Some(FileSystemType::Xfs) && mount.size.is_some_and(|bytes| bytes < MIN_XFS_BYTES) => {
+                "XFS needs a size of at least 300MiB".to_owned()
+            }
+            (Some(luns), _) if !luns.mask.is_empty() && mount.size.is_some() => {
+                format!("the driver chooses its LUN, so vHBA '{vhba}' cannot have a LUN mask")
+            }
             (Some(luns), _) if !luns.mask.is_empty() && !luns.mask.contains(&lun) => {
                 format!("it needs LUN {lun} in the LUN mask of vHBA '{vhba}'; change the mask or the mount")
             }

@@ -26,6 +26,7 @@ mod rename;
 mod repair;
 mod replaced_machines;
 mod servers;
+mod storage;
 mod templates;
 mod users;
 mod vhbas;
@@ -71,7 +72,8 @@ pub(super) fn run<'a>(draft: &mut Draft<'a>, command: &'a Command) -> Result<(),
     delegation::check_edited(draft)?;
     vms::check_edited(draft)?;
     dependencies::check_edited(draft)?;
-    applications::check_edited(draft)
+    applications::check_edited(draft)?;
+    storage::settle(draft, &command.operation)
 }
 
 fn run_on_machines(draft: &mut Draft<'_>, operation: &Operation) -> Result<(), Rejection> {
@@ -126,6 +128,7 @@ fn run_on_machines(draft: &mut Draft<'_>, operation: &Operation) -> Result<(), R
         RecordProblems(_) | AcknowledgeProblem { .. } => Ok(()),
         ChangeTask(change) => draft.base.check_task_change(change),
         ChangeCa(change) => draft.base.check_ca_change(change),
+        ChangeStorage(change) => storage::run(draft, change),
         CreateLan(lan) => networks::create_lan(draft, lan),
         UpdateLan { lan, if_match } => networks::update_lan(draft, lan, *if_match),
         CreateSan(san) => networks::create_san(draft, san),

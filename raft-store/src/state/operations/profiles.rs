@@ -33,6 +33,7 @@ pub(super) fn create(draft: &mut Draft<'_>, name: &Name, spec: &ProfileSpec) -> 
         volumes: Vec::new(),
         lun_records: Vec::new(),
         local_name: None,
+        storage: Default::default(),
         description: spec.description.clone(),
     })?;
     for (adapter, vnic) in template.iter().flat_map(|template| &template.vnics) {

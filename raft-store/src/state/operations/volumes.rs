@@ -86,6 +86,10 @@ pub(super) fn follow_mounts(draft: &mut Draft<'_>) -> Result<(), Rejection> {
         let profile = draft.require::<Profile>(&name)?;
         let carry = |(mount, source): (&str, MountSource)| {
             let former = *former_sources.get(mount).filter(|former| **former != source)?;
+            // The cluster itself decides which volume a mount with a size has.
+            if profile.application.mounts.iter().any(|(name, it)| name.as_str() == mount && it.size.is_some()) {
+                return None;
+            }
             let Volume { name, target, .. } = volume_of(before, former)?;
             let is_local = name.as_deref().is_some_and(|name| !is_worldwide_volume(name));
             let present = targets(draft.record(), before, former.adapter).first().map(|target| (*target).to_owned());

@@ -53,6 +53,8 @@ impl Rejection {
             Self::StaleRelease { .. } => (Aborted, "STALE_RELEASE"),
             Self::StaleMove { .. } => (Aborted, "STALE_MOVE"),
             Self::TaskRefused { .. } => (FailedPrecondition, "TASK_REFUSED"),
+            Self::StorageNotFound { .. } => (NotFound, "RESOURCE_NOT_FOUND"),
+            Self::StorageRefused { .. } => (FailedPrecondition, "STORAGE_REFUSED"),
             Self::MoveInProgress { .. } => (FailedPrecondition, "MOVE_IN_PROGRESS"),
             Self::LiveMovePrepared { .. } => (FailedPrecondition, "LIVE_MOVE_PREPARED"),
             Self::NotVm { .. } => (FailedPrecondition, "NOT_A_VM"),

@@ -127,6 +127,10 @@ pub enum Rejection {
     StaleMove { profile: Name },
     #[error("{problem}")]
     TaskRefused { problem: String },
+    #[error("there is no {what}")]
+    StorageNotFound { what: String },
+    #[error("{problem}")]
+    StorageRefused { problem: String },
     #[error("profile '{profile}' is still moving; retry when that move has ended")]
     MoveInProgress { profile: Name },
     #[error(

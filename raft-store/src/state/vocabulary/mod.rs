@@ -97,6 +97,7 @@ impl Operation {
             AcknowledgeProblem { problem, withdraw: _ } => problem.level(),
             ChangeTask(change) => change.level(),
             ChangeCa(change) => change.level(),
+            ChangeStorage(_) => Vocabulary::RELEASE_0_6,
 
             ChangeHomes { cause_note: _, moves, receipt } => moves.level().max(receipt.level()),
             CompleteReceipt { failover: _, director: _, carrying: _, announced: _, phases, committed: _ } => {

@@ -74,8 +74,9 @@ levels! {
     SanSpec {
         Self {
             name: _, uplinks, fence, initiator_prefix: _, chap, target_chap, vhba_chap, digests, disks, masks,
-            allowed_wwn_pools: _, description,
+            allowed_wwn_pools: _, driver, description,
         } => highest([
+            Vocabulary::RELEASE_0_6.when(driver.is_some()),
             description.level(),
             uplinks.level(),
             fence.level(),
@@ -159,7 +160,11 @@ levels! {
             highest([settings.level(), mounts.level(), on_server_loss.level()])
         }
     }
-    Mount { Self { vhba: _, lun: _, partition: _, read_only: _, options: _, raw: _, format: _ } => OLDEST }
+    Mount {
+        Self { vhba: _, lun: _, partition: _, read_only: _, options: _, raw: _, format: _, size } => {
+            Vocabulary::RELEASE_0_6.when(size.is_some())
+        }
+    }
     Settings {
         settings @ Self { on_failure, .. } => on_failure.level().max(Vocabulary::RELEASE_0_6.when(has_new(settings)))
     }

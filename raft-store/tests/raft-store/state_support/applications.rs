@@ -1,7 +1,7 @@
 //! Mounts, services and the steps of a move.
 
 use twinrail_proto::domain::{
-    Application, Labels, LunNumber, Mount, MoveProblem, OnFailure, OnServerLoss, PhaseTime, Prepared, Revision,
+    Application, Labels, LunNumber, Memory, Mount, MoveProblem, OnFailure, OnServerLoss, PhaseTime, Prepared, Revision,
     Settings,
 };
 use twinrail_raft_store::state::MoveStep;
@@ -12,16 +12,18 @@ use super::line::{Line, name, parse};
 pub fn application(words: &mut Line<'_>) -> Application {
     let mount = |text: String| {
         let [mount, vhba, lun] = text.split(':').collect::<Vec<_>>()[..] else { panic!("name:vhba:lun") };
+        let size = lun.ends_with('B').then(|| parse::<Memory>(lun).bytes());
         (
             name(mount),
             Mount {
                 vhba: name(vhba),
-                lun: LunNumber::new(parse(lun)).unwrap(),
+                lun: LunNumber::new(if size.is_some() { 0 } else { parse(lun) }).unwrap(),
                 partition: None,
                 read_only: false,
                 raw: false,
                 format: None,
                 options: [].into(),
+                size,
             },
         )
     };

@@ -16,6 +16,7 @@
 //!   update-profile web-1 mount=data:hba0:1 service=web spare label=rack:a       (also on `profile` and `template`)
 //!   batch lan edge | profile p vnic:eth0=edge,macs | source=team listed=lans/edge,profiles/p prune
 //!   move web-1 stop s2    move web-1 release    move web-1 return    move web-1 finish    move web-1 replace s3
+//!   update-profile db mount=data:hba0:1GiB    snapshot db s    restore db s    clone db s test vlan=9    delete-volume v
 //! ```
 //!
 //! Any line takes `at=` (milliseconds), `request=`, `intent=`, `actor=`, `etag=`, `planned=` (a revision), and `back`:
@@ -29,6 +30,7 @@ mod line;
 mod operations;
 pub mod random;
 mod restrictions;
+mod storage;
 
 use std::fmt::Write;
 

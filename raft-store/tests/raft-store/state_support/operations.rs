@@ -14,9 +14,13 @@ use super::adapters::{adapter_id, home_move, receipt, vhba, vhba_template, vnic,
 use super::applications::{application, labels, move_step};
 use super::line::{Line, name, parse};
 use super::restrictions::{access_list, entries, limits};
+use super::storage::storage_change;
 
 pub fn parse_operation(verb: &str, words: &mut Line<'_>, state: &State) -> Operation {
     let if_match = words.etag();
+    if let Some(change) = storage_change(verb, words) {
+        return Operation::ChangeStorage(change);
+    }
     match verb {
         "recall" => Operation::RepeatAnswer,
         "cancel-upgrade" => Operation::ChangeTask(TaskChange::CancelRoll),
@@ -342,7 +346,8 @@ fn lan(words: &mut Line<'_>) -> Lan {
 
 fn san(words: &mut Line<'_>) -> SanSpec {
     let allowed_wwn_pools = entries(&words.option("pools").unwrap_or_default());
-    SanSpec { allowed_wwn_pools, ..SanSpec::plain(words.name(), san_uplinks(words)) }
+    let driver = words.option("driver").map(|driver| name(&driver));
+    SanSpec { allowed_wwn_pools, driver, ..SanSpec::plain(words.name(), san_uplinks(words)) }
 }
 
 fn uplinks(words: &mut Line<'_>) -> BTreeMap<Name, String> {

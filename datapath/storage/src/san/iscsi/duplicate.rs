@@ -44,11 +44,12 @@ impl IscsiSan {
     }
 }
 
-fn next_report(session: &mut dyn Session) -> Report {
+pub(super) fn next_report(session: &mut dyn Session) -> Report {
     let began = Instant::now();
     let mut reports = Vec::new();
     while began.elapsed() < ANSWER_WITHIN {
         session.poll(monotonic_ns(), &mut reports);
+        reports.retain(|report| !matches!(report, Report::LunsChanged | Report::Attention(..)));
         if !reports.is_empty() {
             return reports.swap_remove(0);
         }

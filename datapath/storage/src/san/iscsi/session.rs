@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex};
 
 use twinrail_datapath::{LeaseGate, Nanos};
 use twinrail_datapath_sys::monotonic_ns;
-use twinrail_proto::domain::{Wwn, join_portals};
+use twinrail_proto::domain::{Wwn, initiator_name, join_portals};
 
 use super::alua::AluaSession;
 use super::connection::{Connection, Endpoint};
@@ -67,14 +67,6 @@ pub(super) struct IscsiSession {
     logged_in: bool,
     /// Kept for its room.
     events: Vec<Event>,
-}
-
-/// The iSCSI name of a vHBA: `naa.` and the sixteen hex digits of its WWPN (RFC 3980), or a prefix, a colon and these (RFC 7143, 4.2.7.5).
-pub fn initiator_name(prefix: Option<&str>, wwpn: Wwn) -> String {
-    match prefix {
-        None => format!("naa.{:016x}", wwpn.to_u64()),
-        Some(prefix) => format!("{prefix}:{:016x}", wwpn.to_u64()),
-    }
 }
 
 impl IscsiSan {

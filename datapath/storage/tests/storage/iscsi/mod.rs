@@ -8,9 +8,10 @@ use std::time::Duration;
 
 use client::{Client, identity};
 use tgtd::{DISK, TARGET, Tgtd, with_tgtd};
+use twinrail_proto::domain::initiator_name;
 use twinrail_storage::san::SessionEnd;
 use twinrail_storage::san::iscsi::login::{Chap, DigestOffer, Offer, Secret, TargetProof};
-use twinrail_storage::san::iscsi::{IscsiSan, discover, initiator_name};
+use twinrail_storage::san::iscsi::{IscsiSan, discover};
 use twinrail_storage::scsi::{Cdb, Command, Lun, SenseKey, TaskAnswer, TaskFunction, TaskManagement};
 
 use crate::support::{BLOCK, lun};

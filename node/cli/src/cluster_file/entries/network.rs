@@ -126,6 +126,8 @@ pub struct San {
     #[serde(skip_serializing_if = "is_default")]
     pub initiator_prefix: String,
     #[serde(skip_serializing_if = "is_default")]
+    pub driver: Option<Name>,
+    #[serde(skip_serializing_if = "is_default")]
     pub chap_user: Option<String>,
     /// Read only if the CHAP user is new. The API never returns secrets, so this is never exported.
     #[serde(skip_serializing_if = "is_default")]
@@ -199,6 +201,7 @@ impl San {
             uplink,
             fence,
             initiator_prefix,
+            driver,
             chap_user,
             chap_secret_file: _,
             target_chap,
@@ -236,6 +239,7 @@ impl San {
             uplinks: uplinks.collect(),
             fence: fence.into(),
             initiator_prefix: initiator_prefix.clone(),
+            driver: driver.as_ref().map(Name::to_string).unwrap_or_default(),
             chap: chap_user.clone().map(|user| v1::Chap { user, secret: common }),
             target_chap: target_chap.as_ref().map(|it| chap(it, target)),
             vhba_chap: vhba_chap.collect(),
@@ -257,6 +261,7 @@ impl San {
             uplinks,
             fence: _,
             initiator_prefix,
+            driver,
             chap,
             target_chap,
             vhba_chap,
@@ -280,6 +285,7 @@ impl San {
             uplink: each(uplinks, |v1::SanUplink { director, port }| Ok((own(director)?, read(port)?)))?,
             fence,
             initiator_prefix: initiator_prefix.clone(),
+            driver: (!driver.is_empty()).then(|| read(driver)).transpose()?,
             chap_user: chap.as_ref().map(|it| describe_chap(it).user),
             chap_secret_file: None,
             target_chap: target_chap.as_ref().map(describe_chap),

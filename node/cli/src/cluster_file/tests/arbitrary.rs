@@ -109,7 +109,7 @@ fn application() -> impl Strategy<Value = Profile> {
     let mount = mount.prop_map(|(vhba, lun, partition, read_only, options)| {
         let raw = !read_only && options.is_empty() && partition.is_none();
         let format = (!raw && !read_only && partition.is_none()).then(|| "xfs".parse().unwrap());
-        Mount { vhba, lun, partition, read_only, options, raw, format }
+        Mount { vhba, lun, partition, read_only, options, raw, format, size: None }
     });
     let on_loss = prop_oneof![Just(OnServerLoss::Stay), Just(OnServerLoss::Spare)];
     let labels = btree_map("[a-zA-Z0-9._-]{1,5}", "[a-z0-9.]{1,5}", 0..3);

@@ -1,5 +1,6 @@
 //! `san qualify`: tests a SAN through a deployed vHBA, so that commands take the same path as an application's.
 
+mod driver;
 mod report;
 mod scratch;
 mod steps;
@@ -24,11 +25,11 @@ pub struct Qualify {
     /// Name of the SAN.
     name: String,
     /// A vHBA on this SAN whose profile is deployed on this server.
-    #[arg(long, value_name = "PROFILE/ADAPTER")]
-    vhba: String,
+    #[arg(long, value_name = "PROFILE/ADAPTER", requires = "lun")]
+    vhba: Option<String>,
     /// The vHBA's only LUN. Its first MiB is overwritten.
-    #[arg(long)]
-    lun: u32,
+    #[arg(long, requires = "vhba")]
+    lun: Option<u32>,
     /// Number of takeovers under writes.
     #[arg(long, value_name = "N", default_value_t = 10, value_parser = clap::value_parser!(u16).range(1..=1000))]
     takeovers: u16,
@@ -38,8 +39,9 @@ impl Qualify {
     pub async fn run(self, session: &Session) -> Result<(), Failure> {
         let request = v1::GetSanRequest { name: full(ResourceKind::San, &self.name), stale_ok: false };
         let san = session.sans().get_san(session.ask(request)).await?.into_inner();
+        let Some((vhba, lun)) = self.vhba.zip(self.lun) else { return driver::test(session, &san).await };
         check_directors(session, &san).await?;
-        let scratch = Scratch::find(session, &san, &self.vhba, self.lun).await?;
+        let scratch = Scratch::find(session, &san, &vhba, lun).await?;
         let data = if scratch.has_data { " The LUN holds data there." } else { "" };
         let consequence = format!("This overwrites the first {} of {scratch}.{data}", format_bytes(USED_BYTES));
         if session.dry_run() {

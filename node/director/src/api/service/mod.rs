@@ -15,3 +15,4 @@ mod task;
 mod token;
 mod traffic;
 mod user;
+mod volume;

@@ -6,7 +6,7 @@ use futures::future::join_all;
 use tokio::time::Instant;
 use tonic::{Request, Response, Status};
 use twinrail_common::status::reason::problem;
-use twinrail_proto::domain::{Goal, Name, ResourceKind, Revision, RollMachine, Task, TaskResult};
+use twinrail_proto::domain::{Goal, Name, ResourceKind, Revision, RollMachine, StorageAction, Task, TaskResult};
 use twinrail_proto::grpc::convert::{Path, reference, resource_name, timestamp, write_move_problem};
 use twinrail_proto::grpc::v1::{self, Reason, TaskState};
 use twinrail_raft_store::state::{Operation, State, TaskChange};
@@ -103,6 +103,9 @@ impl Api {
         if let Goal::Drain { director } = &goal {
             return drain_obstacle(&self.cluster, director).map(Into::into);
         }
+        if goal.is_for_storage() {
+            return None;
+        }
         let profile = blocked_profile(&self.cluster.local_state(), id, &goal)?;
         let blockers = blockers_of(&self.cluster, &profile, deadline).await;
         let texts: Vec<&str> = blockers.iter().map(|blocker| blocker.text.as_str()).collect();
@@ -163,6 +166,12 @@ fn kind(goal: &Goal) -> v1::TaskKind {
         Goal::Roll(_) => v1::TaskKind::Upgrade,
         Goal::StopCluster => v1::TaskKind::ClusterStop,
         Goal::StartCluster => v1::TaskKind::ClusterStart,
+        Goal::Storage(goal) => match goal.action {
+            StorageAction::Provision => v1::TaskKind::Provisioning,
+            StorageAction::Snapshot(_) => v1::TaskKind::Snapshot,
+            StorageAction::Restore(_) => v1::TaskKind::Restore,
+            StorageAction::DeleteSnapshot(_) | StorageAction::DeleteVolume(_) => v1::TaskKind::Deletion,
+        },
     }
 }
 
@@ -177,7 +186,7 @@ fn remaining(state: &State, id: Revision, goal: &Goal) -> Vec<String> {
         Goal::Roll(roll) => {
             roll.remaining.iter().map(RollMachine::key).map(|(kind, name)| resource_name(kind, name)).collect()
         }
-        Goal::StopCluster | Goal::StartCluster => Vec::new(),
+        Goal::StopCluster | Goal::StartCluster | Goal::Storage(_) => Vec::new(),
         Goal::Start { .. } | Goal::Restart { .. } | Goal::Stop { .. } => Vec::new(),
     }
 }

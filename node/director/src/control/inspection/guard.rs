@@ -225,6 +225,8 @@ fn can_disrupt(operation: &Operation) -> bool {
         | EnforceQosPolicies => false,
         CreateApiToken { .. } | DeleteApiToken { .. } => false,
         UpdateUser { .. } | SetUserKey { .. } | JoinServer { .. } | NoteToken { .. } | NoteRefusal { .. } => false,
+        // A restore asks for its interruption, and `indirect` lists it.
+        ChangeStorage(_) => false,
         RecordProblems(_) | AcknowledgeProblem { .. } | ChangeTask(_) | ChangeCa(_) => false,
         // Directors propose these themselves, or derive them from an operation that was checked.
         RepeatAnswer | TakeBack { .. } | Found { .. } | CorrectTime | Outrun { .. } | Rest { .. } => false,

@@ -158,7 +158,7 @@ async fn inspect_here(core: &Core, server: &Name, inspection: Inspection) -> Ins
         () = falls_silent => Err(Contact::Recent),
         result = timeout(AGENT_TIMEOUT, core.reports.agents.inspect(server, inspection)) => result.unwrap_or(Err(Contact::NoAnswer)),
     };
-    let (contact, InspectionResult { findings, applications, log, reboot, offer, .. }) = match result {
+    let (contact, InspectionResult { findings, applications, log, reboot, offer, freeze, .. }) = match result {
         Ok(result) => (Contact::Inspected, result),
         Err(Contact::Recent) if is_silent(core, server) => (Contact::Silent, InspectionResult::default()),
         Err(contact) => (contact, InspectionResult::default()),
@@ -174,6 +174,7 @@ async fn inspect_here(core: &Core, server: &Name, inspection: Inspection) -> Ins
         shut_down_ms,
         reboot,
         offer,
+        freeze,
     }
 }
 

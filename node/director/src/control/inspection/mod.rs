@@ -13,6 +13,7 @@
 
 mod assess;
 mod dependencies;
+pub mod freeze;
 pub mod guard;
 mod impact;
 mod indirect;

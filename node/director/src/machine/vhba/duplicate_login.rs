@@ -3,11 +3,10 @@
 use twinrail_proto::domain::{AdapterId, SanKind};
 use twinrail_raft_store::state::State;
 use twinrail_storage::san::fc::FcSan;
-use twinrail_storage::san::iscsi::{Portals, VhbaChap};
 use twinrail_storage::san::{DuplicateLogin, Identity, SessionEnd, SessionId};
 
 use super::Vhbas;
-use super::sans::{iscsi, vhba_chap};
+use super::sans::for_test;
 
 /// It blocks until the login has been undone.
 type Test = Box<dyn FnOnce() -> Result<DuplicateLogin, SessionEnd> + Send>;
@@ -25,10 +24,8 @@ impl Vhbas {
         let san = san.ok_or_else(|| format!("director {own} has no uplink to SAN {}", vhba.san))?;
         let (wwpn, wwnn) = (vhba.wwpn, vhba.wwnn);
         match (&san.kind, self.sans.npiv.clone()) {
-            (SanKind::Iscsi { ports, login }, _) => {
-                let chap = VhbaChap::default();
-                chap.set(vhba_chap(san));
-                let array = iscsi(&ports[own], login, san.fence, Portals::default(), chap);
+            (SanKind::Iscsi { .. }, _) => {
+                let array = for_test(san, own).expect("the director has an uplink");
                 Ok(Box::new(move || array.test_duplicate_login(Identity { wwpn, session: SessionId::of(adapter) })))
             }
             (SanKind::Fc { ports }, Some(npiv)) => {

@@ -55,6 +55,7 @@ pub use home::Facts;
 pub use npiv::guard_ports;
 pub use phases::{milliseconds, phase_times};
 pub use sans::Renew;
+pub use sans::for_test as iscsi_for_test;
 pub use shared_status::{Admitted, SharedStatus};
 
 /// The handle of the vHBA threads. Dropping it stops them and cuts their sessions.

@@ -235,13 +235,15 @@ fn set_other_portals(portals: &Portals, san: &San, own: &Name) {
     portals.set_other_targets(other_targets);
 }
 
-pub(super) fn iscsi(
-    port: &IscsiPort,
-    login: &IscsiLogin,
-    fence: SanFence,
-    portals: Portals,
-    vhba_chap: VhbaChap,
-) -> IscsiSan {
+/// An iSCSI array as this director reaches it, for sessions that serve no vHBA.
+pub fn for_test(san: &San, own: &Name) -> Option<IscsiSan> {
+    let SanKind::Iscsi { ports, login } = &san.kind else { return None };
+    let chap = VhbaChap::default();
+    chap.set(vhba_chap(san));
+    Some(iscsi(ports.get(own)?, login, san.fence, Portals::default(), chap))
+}
+
+fn iscsi(port: &IscsiPort, login: &IscsiLogin, fence: SanFence, portals: Portals, vhba_chap: VhbaChap) -> IscsiSan {
     let digest = |wanted| if wanted { DigestOffer::Require } else { DigestOffer::Prefer };
     let (header_digest, data_digest) = (digest(login.digests.header), digest(login.digests.data));
     IscsiSan {
@@ -264,7 +266,7 @@ fn chap(own: &ChapSecret, login: &IscsiLogin) -> Chap {
     Chap { name: own.user.clone(), secret: Secret::new(own.secret.clone()), target }
 }
 
-pub(super) fn vhba_chap(san: &San) -> BTreeMap<Wwn, Chap> {
+fn vhba_chap(san: &San) -> BTreeMap<Wwn, Chap> {
     let SanKind::Iscsi { login, .. } = &san.kind else { return BTreeMap::new() };
     login.vhba_chap.iter().map(|(wwpn, it)| (*wwpn, chap(it, login))).collect()
 }
@@ -316,6 +318,7 @@ mod tests {
             kind,
             allowed_wwn_pools: Default::default(),
             description: Default::default(),
+            driver: None,
         }
     }
 

@@ -7,7 +7,8 @@ use std::sync::Arc;
 use twinrail_control::StandIns;
 use twinrail_failover::takeover::FencedBy;
 use twinrail_proto::domain::{
-    AdapterId, Epoch, Name, Profile, San as SanSettings, SanFence, SanKind, TrafficState, Wwn,
+    AdapterId, Epoch, LunNumber, MAX_LUNS, Name, Profile, San as SanSettings, SanFence, SanKind, TrafficState, Vhba,
+    Wwn,
 };
 use twinrail_proto::rail::command::Credits;
 use twinrail_raft_store::state::State;
@@ -130,12 +131,26 @@ pub fn node_names(state: &State, own: Own<'_>) -> BTreeMap<Wwn, Wwn> {
 /// Of an adapter's first home. Its names may have been another adapter's a moment ago, whose session a login does not replace.
 const FIRST: Epoch = Epoch(1);
 
+/// Without a mask of its own, a vHBA gets all LUNs except the managed volumes of others. `open`: see [`State::open_luns`].
+fn mask(state: &State, vhba: &Vhba, open: Option<&BTreeSet<(LunNumber, &str)>>) -> BTreeSet<u16> {
+    let Some((open, san)) = open.zip(state.sans().get(&vhba.san)).filter(|_| vhba.luns.mask.is_empty()) else {
+        return vhba.luns.mask.iter().map(|lun| lun.get()).collect();
+    };
+    let own = san.value.initiator(vhba.wwpn);
+    let mut shown: BTreeSet<u16> = (0..MAX_LUNS as u16).collect();
+    for (lun, initiator) in open {
+        _ = if *initiator == own { shown.insert(lun.get()) } else { shown.remove(&lun.get()) };
+    }
+    shown
+}
+
 /// The table of the director `own`, which has these ports.
 pub fn vhba_table(state: &State, ports: &BTreeMap<Name, Port>, own: Own<'_>) -> VhbaTable {
     let mut homed: Vec<Homed<'_>> = homed(state, own).collect();
     homed.sort_unstable_by_key(|it| it.vhba.id);
     let credits = share(homed.len());
     let own = own.name;
+    let open_luns = state.open_luns();
     let vhbas = homed.into_iter().enumerate().map(|(place, Homed { profile, server, letting_go, vhba })| {
         let unknown = || Port::Unusable { problem: format!("director {own} has no uplink to SAN {}", vhba.san) };
         let full = || Port::Unusable { problem: format!("director {own} has reached its limit of {MAX_VHBAS} vHBAs") };
@@ -151,7 +166,7 @@ pub fn vhba_table(state: &State, ports: &BTreeMap<Name, Port>, own: Own<'_>) -> 
             },
             credits,
             letting_go,
-            mask: vhba.luns.mask.iter().map(|it| it.get()).collect(),
+            mask: mask(state, vhba, open_luns.get(&vhba.san)),
             follows_server: !state.possible_grace(profile).is_none(),
             is_stand_in: vhba.home.director.as_ref() != Some(own),
         };

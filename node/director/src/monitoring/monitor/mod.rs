@@ -10,4 +10,5 @@ mod observe;
 pub mod problems;
 mod reports;
 pub mod service;
+pub mod storage;
 pub mod tasks;

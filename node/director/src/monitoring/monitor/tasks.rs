@@ -17,7 +17,7 @@ use crate::cluster::core::SharedCore;
 use crate::control::inspection::staying_adapters;
 use twinrail_status::cluster_stop::{of_start, of_stop};
 use twinrail_status::observed::{Cause, report_of};
-use twinrail_status::tasks::{Progress, of_profile};
+use twinrail_status::tasks::{Progress, of_profile, of_storage};
 
 const INTERVAL: Duration = Duration::from_millis(250);
 /// The results in one command. The others wait for the next.
@@ -97,6 +97,7 @@ pub(crate) async fn task_progress(
             Some(of_stop(&state, &reports).unwrap_or(Progress::Unfinished(CHECKING_DISKS.to_owned(), None)))
         }
         Goal::StartCluster => Some(of_start(&state, &reports, waited(id))),
+        Goal::Storage(goal) => Some(of_storage(&state, goal, &reports, waited(id))),
     };
     state.unfinished_tasks().filter_map(|(id, task)| Some((id, progress(id, &task.goal)?))).collect()
 }

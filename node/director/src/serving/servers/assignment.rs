@@ -94,6 +94,8 @@ fn profile(core: &Core, state: &State, profile: &Profile) -> AssignedProfile {
         bound_since: profile.binding.as_ref().and_then(|it| it.since).map_or(0, |it| it.0),
         stopping_since: leaves_since.max(halted_since.filter(|_| !profile.boots())).map_or(0, |it| it.0),
         mounts: profile.application.mounts.iter().filter_map(|(name, it)| mount(profile, name, it)).collect(),
+        awaited_mounts: awaited_mounts(profile).map(Name::to_string).collect(),
+        original: profile.storage.original.as_ref().map(Name::to_string).unwrap_or_default(),
         service: profile.application.service.as_ref().map(Name::to_string).unwrap_or_default(),
         vnics: profile.vnics.values().map(|it| vnic(core, profile, it)).collect(),
         vhbas: profile.vhbas.values().map(|it| with_rules(vhba(core, profile, it))).collect(),
@@ -115,14 +117,22 @@ fn prepared(core: &Core, state: &State, found: &Profile) -> AssignedProfile {
     AssignedProfile { bound_since, releasing: false, prepared: true, prepared_elsewhere: false, ..assigned }
 }
 
-fn mount(profile: &Profile, name: &Name, mount: &Mount) -> Option<AssignedMount> {
-    let Mount { vhba, lun, partition, read_only, options, raw, format } = mount;
+fn awaited_mounts(profile: &Profile) -> impl Iterator<Item = &Name> {
+    let mounts = profile.application.mounts.iter();
+    mounts.filter(|(name, mount)| profile.lun_of(name, mount).is_none()).map(|(name, _)| name)
+}
+
+pub fn mount(profile: &Profile, name: &Name, mount: &Mount) -> Option<AssignedMount> {
+    let Mount { vhba, lun: _, partition, read_only, options, raw, format, size } = mount;
+    let attachment = size.and(profile.storage.volumes.get(name));
+    let format = format.filter(|_| attachment.is_none_or(|attachment| attachment.is_new));
     let options = options.iter().map(ToString::to_string).collect();
     let (adapter, partition) = (profile.vhbas.get(vhba)?.id.0, partition.map_or(0, u32::from));
     Some(AssignedMount {
         name: name.to_string(),
         adapter,
-        lun: lun.get().into(),
+        lun: profile.lun_of(name, mount)?.get().into(),
+        bytes: attachment.map_or(0, |attachment| attachment.bytes),
         partition,
         read_only: *read_only,
         options,

@@ -7,10 +7,9 @@ use std::net::{IpAddr, SocketAddr};
 use twinrail_common::clock;
 use twinrail_datapath::Pinger;
 use twinrail_failover::quality::{Culprits, Loss, LossWindow, Saturation, worse_than_best};
-use twinrail_proto::domain::{Grade, IscsiPort, Name, Revision, SanKind};
+use twinrail_proto::domain::{Grade, IscsiPort, Name, Revision, SanKind, initiator_name};
 use twinrail_proto::grpc::internal::v1::SanProbes;
 use twinrail_raft_store::state::State;
-use twinrail_storage::san::iscsi::initiator_name;
 
 use super::discovery::Discovery;
 use super::handle::Uplinks;

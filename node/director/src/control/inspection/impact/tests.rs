@@ -51,6 +51,7 @@ fn running() -> Profile {
         vhbas: [(name("hba0"), vhba)].into(),
         binding: Some(Binding { phase, renamed, ..Binding::active(name("s1"), None) }),
         description: Default::default(),
+        storage: Default::default(),
     }
 }
 

@@ -3,6 +3,7 @@
 //! `impact` covers the ports and restrictions of a LAN, the logins and LUNs of a SAN, and the adapters of a template.
 
 mod rules;
+mod storage;
 #[cfg(test)]
 mod tests;
 
@@ -42,6 +43,7 @@ impl Indirect {
         let disruptions = match operation {
             UpdateAccessList { list, .. } => filtered_vnics(state, list),
             UpdateQosPolicy { policy, .. } | UpdateQosRates { policy, .. } => slowed_adapters(state, policy),
+            ChangeStorage(change) => storage::disruptions(state, change),
             _ => None,
         };
         let warnings = match operation {
@@ -66,6 +68,7 @@ impl Indirect {
         };
         self.disruptions.extend(disruptions.unwrap_or_default());
         self.warnings.extend(warnings);
+        self.warnings.extend(storage::kept_volumes(state, operation).unwrap_or_default());
         self.warnings.extend(attached_list(state, operation).unwrap_or_default());
     }
 }

@@ -61,7 +61,7 @@ impl<'a> Disks<'a> {
             return Some((Reason::VolumeChanged, text));
         }
         let is_new = profile.volumes.iter().all(|volume| !volume.source.is_same_lun(source));
-        let kind = mount.format.filter(|_| is_new)?;
+        let kind = mount.format.filter(|_| is_new && mount.size.is_none())?;
         Some((Reason::NoFileSystem, format!("{owner}: mount {name} formats LUN {lun} with {kind} if it is blank")))
     }
 

@@ -95,7 +95,7 @@ fn uses(profile: &Profile, vhba: &Vhba) -> BTreeMap<LunNumber, String> {
     let mut uses = BTreeMap::new();
     uses.extend(vhba.luns.mask.iter().map(|&lun| (lun, "in the LUN mask".to_owned())));
     uses.extend(vhba.luns.boot.map(|lun| (lun, "the boot LUN".to_owned())));
-    let mounts = profile.application.mounts.iter().filter(|(_, mount)| mount.vhba == vhba.name);
+    let mounts = profile.application.mounts.iter().filter(|(_, mount)| mount.vhba == vhba.name && mount.size.is_none());
     uses.extend(mounts.map(|(name, mount)| (mount.lun, format!("mount {name}"))));
     uses
 }
