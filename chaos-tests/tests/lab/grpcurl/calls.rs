@@ -123,7 +123,7 @@ pub const CALLS: &[Call] = &[
     refuses("VolumeService/DeleteSnapshot", r#"{"name": "profiles/db-1/s"}"#, &["BadRequest", "name"]),
     refuses("VolumeService/CloneProfile", r#"{"snapshot": "profiles/db-1/snapshots/s", "profileId": "copy", "vlan": 9}"#, &["RESOURCE_NOT_FOUND"]),
     refuses("VolumeService/FreezeProfile", r#"{"name": "profiles/db-1", "duration": "301s"}"#, &["BadRequest", "duration"]),
-    refuses("VolumeService/ThawProfile", r#"{"name": "profiles/db-1"}"#, &["not deployed"]),
+    refuses("VolumeService/ThawProfile", r#"{"name": "profiles/db-1"}"#, &["PROFILE_NOT_BOUND"]),
     refuses("VolumeService/TestDriver", r#"{"name": "sans/array"}"#, &["has no driver"]),
 
     // Servers; the profile goes to one, to another, and away.

@@ -27,9 +27,22 @@ fn may(role: &str, service: &str, method: &str) -> bool {
         _ => &[],
     };
     let makes_token = role == "server-admin" && method == "CreateServerToken" || method == "CreateLoginToken";
+    let manages_volumes = match method {
+        "CreateSnapshot" | "DeleteSnapshot" | "FreezeProfile" | "ThawProfile" => {
+            ["server-admin", "storage-admin"].contains(&role)
+        }
+        "RestoreSnapshot" | "CloneProfile" | "AttachVolume" => role == "server-admin",
+        "DeleteVolume" | "TestDriver" => role == "storage-admin",
+        _ => false,
+    };
     // Without changes.
     let applies = method == "ApplyConfiguration";
-    reads || applies || makes_token || role == "cluster-admin" || changes.contains(&service.trim_end_matches("Service"))
+    reads
+        || applies
+        || makes_token
+        || manages_volumes
+        || role == "cluster-admin"
+        || changes.contains(&service.trim_end_matches("Service"))
 }
 
 fn expected_refusal(caller: &str, service: &str, method: &str) -> Option<Code> {

@@ -14,8 +14,8 @@ const RETRY_MS = 500;
 /** After these errors, the change may or may not have been made. */
 const UNCERTAIN = [Code.Unavailable, Code.DeadlineExceeded, Code.Unknown, Code.Internal, Code.Canceled];
 
-/** Homes, addresses and the next revision may change at any time. */
-const VOLATILE_FIELDS = /^(home|leader|mac|wwpn|wwnn|addresses|start_requested_at_revision)$/;
+/** Homes, addresses, the names of new volumes and the next revision may change at any time. */
+const VOLATILE_FIELDS = /^(home|leader|mac|wwpn|wwnn|addresses|start_requested_at_revision|volumes?\b.*)$/;
 
 /** Omits the texts of disruptions too, because they contain counters. */
 function essence({ effects, disruptions, warnings, pending }: Result): string {
