@@ -45,6 +45,8 @@ pub enum State {
 pub struct Progress {
     pub steps: Vec<Step>,
     ends_stopped: bool,
+    /// How long the step in progress has worked, and not waited.
+    worked: Duration,
 }
 
 impl StepName {
@@ -84,7 +86,7 @@ impl Progress {
         };
         let waiting = |name| Step { name, state: StepState::Waiting, took: Duration::ZERO, problem: None };
         let steps = needed.into_iter().filter(|(_, is_needed)| *is_needed).map(|(name, _)| waiting(name)).collect();
-        Self { steps, ends_stopped: goal.stopping_since != 0 || goal.stopped }
+        Self { steps, ends_stopped: goal.stopping_since != 0 || goal.stopped, worked: Duration::ZERO }
     }
 
     pub fn state(&self) -> State {
@@ -115,12 +117,21 @@ impl Progress {
     pub(super) fn begin(&mut self, name: StepName, now: Moment) {
         if let Some(step) = self.step(name).filter(|step| matches!(step.state, StepState::Waiting | StepState::Done)) {
             step.state = StepState::InProgress { since: now };
+            self.worked = Duration::ZERO;
+        }
+    }
+
+    /// Formatting a large disk takes longer than any wait may.
+    pub(super) fn note_work(&mut self, name: StepName, took: Duration) {
+        if self.step(name).is_some_and(|step| step.since().is_some()) {
+            self.worked += took;
         }
     }
 
     /// Notes what the step is waiting for. It fails when it has waited for `timeout`.
     pub(super) fn wait(&mut self, name: StepName, problem: Problem, timeout: Duration, now: Moment) {
         self.begin(name, now);
+        let timeout = timeout + self.worked;
         match self.step(name) {
             Some(step) if step.since().is_some_and(|since| now.since(since) < timeout) => step.problem = Some(problem),
             _ => self.end(name, Err(problem), now),
@@ -154,5 +165,23 @@ impl Progress {
 
     fn step(&mut self, name: StepName) -> Option<&mut Step> {
         self.steps.iter_mut().find(|step| step.name == name)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::{problem, reason};
+    use super::*;
+
+    #[test]
+    fn the_time_of_a_long_format_is_no_part_of_a_wait() {
+        let mut progress = Progress::new(&Goal { has_mounts: true, ..Goal::default() });
+        progress.begin(StepName::Mounts, Moment::from_millis(0));
+        progress.note_work(StepName::Mounts, Duration::from_secs(100));
+        for (seconds, expected) in [(101, State::Starting), (131, State::Failed)] {
+            let now = Moment::from_millis(seconds * 1000);
+            progress.wait(StepName::Mounts, problem(reason::CLAIM_PENDING, ""), Duration::from_secs(30), now);
+            assert_eq!(progress.state(), expected, "after {seconds} s");
+        }
     }
 }

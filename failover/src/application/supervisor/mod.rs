@@ -117,6 +117,9 @@ impl Supervisor {
         if matches!(action, Action::Rest(_) | Action::Start) {
             self.timed_out = None;
         }
+        if action == Action::Mount {
+            self.progress.note_work(StepName::Mounts, self.now.since(began));
+        }
         match (action, &outcome) {
             (_, Outcome::Interrupted) => self.begin_fence(),
             (Action::Rest(_), _) => self.round = Round::default(),
