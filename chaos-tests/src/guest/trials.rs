@@ -69,7 +69,8 @@ pub struct TrialOptions {
     #[arg(long)]
     rails: Option<String>,
     /// Tests to run: forwarding, esp, verbs, rdma, rdma_cluster, rdma_disks, qos, vhba_check, fibre_channel, lio,
-    /// scsi_disks, vhba, vhba_overlap, permits, pacemaker, vlan_probes, or a subset such as verbs::delivery.
+    /// scsi_disks, vhba, vhba_overlap, permits, pacemaker, snapshots, vlan_probes, or a subset such as
+    /// verbs::delivery.
     /// iscsi_test_cu runs only if named.
     only: Vec<String>,
 }

@@ -47,11 +47,12 @@ fn thin_volumes_are_created_grown_restored_and_cloned() -> Result<()> {
         cli.run_all([
             managed_san_line("lio"),
             format!("san qualify {MANAGED}"),
-            Site::managed_line("shop", "size=320MiB"),
+            Site::managed_line("shop", "size=24MiB"),
         ])?;
         let site = Site::managed(&cli, lab.run_dir(), "shop")?;
-        cli.run("profile deploy shop --server s1 --timeout 2m")?;
-        grows_restores_and_clones(lab, &cli, &site, 440)?;
+        cli.run("profile deploy shop --server s1 --no-wait")?;
+        cli.wait_until("profile show shop", 4 * WITHIN, |shop| shop["status"]["state"] == "PROFILE_STATE_READY")?;
+        grows_restores_and_clones(lab, &cli, &site, 96)?;
         cli.must_fail("profile update shop --mount data,size=2GiB", "lab/thin is full")?;
         on_array(&[&driver[..], &["--present"]].concat())?;
         site.wait_for_starts(lab, &["s1", "s1"])?;

@@ -52,7 +52,7 @@ fn grows_restores_and_clones(lab: &Lab, cli: &Cli, site: &Site, mebibytes: u64) 
         Ok(size.trim().parse::<u64>()? > mebibytes * 3 / 4)
     };
     wait_until(WITHIN, "the file system to grow", has_grown)?;
-    cli.must_fail("profile update shop --mount data,size=300MiB", "cannot shrink")?;
+    cli.must_fail(&format!("profile update shop --mount data,size={}MiB", mebibytes - 8), "cannot shrink")?;
     site.wait_for_starts(lab, &["s1"])?;
 
     // This is still in the page cache when the restore begins.
