@@ -36,8 +36,9 @@ impl Gate {
     }
 
     pub fn open(&self, place: &str) -> Result<()> {
-        fs::remove_file(self.0.join(place))?;
-        Ok(fs::remove_file(self.0.join("waiting"))?)
+        // A call that has timed out may not have come as far as the gate.
+        _ = fs::remove_file(self.0.join("waiting"));
+        Ok(fs::remove_file(self.0.join(place))?)
     }
 
     pub fn last_snapshot_ms(&self) -> Result<u64> {

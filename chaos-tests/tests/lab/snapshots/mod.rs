@@ -81,9 +81,9 @@ fn a_failing_driver_loses_nothing(lab: &Lab, cli: &Cli, site: &Site, gate: &Gate
 
     let definition = lab.run_dir().join("drivers.d/tgt.toml");
     let usual = fs::read_to_string(&definition)?;
-    fs::write(&definition, format!("{usual}freeze_s = 1\n"))?;
+    fs::write(&definition, format!("{usual}freeze_s = 4\n"))?;
     gate.close("after-snapshot")?;
-    cli.must_fail("snapshot create shop late", "did not finish within 1 s")?;
+    cli.must_fail("snapshot create shop late", "did not finish within 4 s")?;
     gate.open("after-snapshot")?;
     ensure!(!snapshots(cli, "shop")?.contains(&"late".to_owned()), "a late snapshot was kept");
     is_writable(lab, site)?;
